@@ -19,7 +19,8 @@ export const measuredSignals = [
 /** Signals that an intended change can also cause. `failure-words` are in any other line. */
 export const guessedSignals = ['idle', 'failure-words', 'resources'] as const
 
-export type BlameSignal = (typeof measuredSignals | typeof guessedSignals)[number]
+/** `new-paths` are server errors on paths that have never worked: a broken new page, or a crawler. */
+export type BlameSignal = (typeof measuredSignals | typeof guessedSignals)[number] | 'new-paths'
 
 /** `analysisFacts` in `rollout/analysis/finding.ts` computes them. */
 export interface AnalysisFacts {
@@ -51,6 +52,11 @@ export interface AnalysisFacts {
   readonly isDeclared: boolean
   /** The old version showed the same finding before the release began on any node. */
   readonly predatesRelease: boolean
+  /**
+   * The previous version was in an incident or unproven, and failed clearly more requests just before
+   * the switch. Or it was unproven, and had the same finding.
+   */
+  readonly isOldVersionNoBetter: boolean
   /** The rollout is complete, or the signers have widened it to all nodes. */
   readonly isWidened: boolean
   /** A follower has only its own readings against a release that the members have completed. */
@@ -101,6 +107,23 @@ const withOldVersion: readonly AnalysisRow[] = [
     fault: 'outage',
     explanation:
       "The previous version's workers are idle too, so the queue is empty and the node tries the release again."
+  },
+  {
+    name: 'old-bug',
+    when: { signal: 'new-paths', oldVersion: 'fails', symptom: 'present', isLastAttempt: false },
+    action: 'retry',
+    fault: 'outage',
+    explanation:
+      'The previous version fails such paths too, as when a crawler hits an old bug, so the node tries the release again and allows for those errors.'
+  },
+  // An incident that had only just begun looked smaller than it is.
+  {
+    name: 'incident-before-release',
+    when: { signal: 'requests', oldVersion: 'fails', symptom: 'present', predatesRelease: true },
+    action: 'retry',
+    fault: 'outage',
+    explanation:
+      'The previous version has failed requests since before the rollout, so the node tries the release again and compares it with that incident.'
   },
   // An old version that a migration has broken would never show the end of the outage.
   {
@@ -217,6 +240,31 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
       'The signers have rejected the other version, so the node keeps their rollback and lists the finding.'
   },
   {
+    name: 'old-version-no-better',
+    when: { isOldVersionNoBetter: true, oldVersion: ['untested', 'untestable'] },
+    action: 'ask',
+    fault: 'unknown',
+    explanation:
+      'The release measures worse than it should, but the previous version was no better, so the node keeps the release, blocks the rollout and asks the signers.'
+  },
+  // A crawler may have paused just as the node rolled back, and may do so again.
+  {
+    name: 'new-paths-returned',
+    when: { signal: 'new-paths', oldVersion: 'untested', symptom: 'returned' },
+    action: 'ask',
+    fault: 'unknown',
+    explanation:
+      'Paths that never worked fail again, which a crawler can cause too, so the node blocks the rollout and sees whether that lasts.'
+  },
+  {
+    name: 'new-paths-without-rollback',
+    when: { signal: 'new-paths', oldVersion: 'untestable' },
+    action: 'ask',
+    fault: 'unknown',
+    explanation:
+      'The node cannot roll back to see whether the previous version fails such paths too, so it blocks the rollout and asks the signers.'
+  },
+  {
     name: 'resource-use',
     when: { signal: 'resources' },
     action: 'ask',
@@ -301,7 +349,7 @@ export const analysisRows: readonly AnalysisRow[] = [
   },
   {
     name: 'lost-with-rollback',
-    when: { signal: ['idle', 'refusals', 'latency'], isRollback: true },
+    when: { signal: ['idle', 'refusals', 'latency', 'new-paths'], isRollback: true },
     action: 'continue',
     fault: 'unknown',
     explanation:

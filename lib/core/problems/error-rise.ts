@@ -2,8 +2,16 @@
 import { HOUR, MINUTE, PPM } from '../base/units.ts'
 import { unmatchedRoute, type RouteCounts } from '../records/measurement.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
+import { blockMs, recordSample, surveyOf, type History } from '../rollout/analysis/baseline.ts'
 import { isUserRoute } from '../rollout/analysis/routes.ts'
-import { requestsOf, type Sample } from '../rollout/analysis/sample.ts'
+import { emptySample, requestsOf, type Sample } from '../rollout/analysis/sample.ts'
+import {
+  isAbove,
+  minRise,
+  outageShare,
+  riseLimits,
+  type RiseLimits
+} from '../rollout/analysis/usual.ts'
 
 type Outcome = 'failed' | 'unanswered'
 export type Counts = Readonly<Record<Outcome | 'requests', number>>
@@ -16,59 +24,68 @@ export interface Span {
 }
 
 interface Window extends Counts, Span {
-  /** A window that was part of a rise does not count as usual, so that a rise cannot hide itself. */
-  readonly isRisen: boolean
+  readonly sample: Sample
 }
 
 export interface ErrorWatch {
-  /** Those of the last hour that had requests, oldest first. */
+  /** The latest windows that had requests, oldest first. */
   readonly windows: readonly Window[]
-  /** When the latest requests begin. */
-  readonly recentFromMs: number
+  /** The hour before them. */
+  readonly past: History
+  /** What was usual in that hour. It is computed only while requests fail. */
+  readonly usual: Sample
   readonly rise: NonNullable<NodeFaults['errors']> | null
 }
 
-export const emptyErrorWatch: ErrorWatch = { windows: [], recentFromMs: 0, rise: null }
+export const emptyErrorWatch: ErrorWatch = { windows: [], past: [], usual: emptySample, rise: null }
 
 /** The latest requests are those of a minute, or of a longer time on a quiet node. */
 const recent = { minMs: MINUTE, maxMs: 15 * MINUTE, minRequests: 30 }
-const minCount = 5
-const minShare = { failed: 0.01, unanswered: 0.05 }
-/** So many failures are never usual. Unanswered requests can be, as with long polling. */
-const outageShare = 0.25
-/**
- * A rise needs this factor over the usual share, and a log-likelihood ratio that chance reaches in
- * about one of a million tests. It ends at lower limits, so that it does not come and go.
- */
-const limits = { begin: { factor: 2, evidence: 12 }, stay: { factor: 1.5, evidence: 4 } }
+const minShare = { failed: minRise.share, unanswered: 0.05 }
+/** A rise ends at lower limits than it begins, so that it does not come and go. */
+const limits = { begin: riseLimits, stay: { factor: 1.5, evidence: 4 } }
+const anyVersion = ''
 
 /** Adds what the running release has served. */
 export function watchErrors(before: ErrorWatch, sample: Sample, span: Span): ErrorWatch {
   const counts = countsOf(sample)
-  const windows = before.windows.filter(({ toMs }) => toMs > span.toMs - HOUR)
-  if (counts.requests > 0) windows.push({ ...span, ...counts, isRisen: false })
-  const start = recentStart(windows, span)
-  const latest = windows.slice(start)
-  const usual = windows.slice(0, start).filter(({ isRisen }) => !isRisen)
-  const [now, then] = [sum(latest), sum(usual)]
-  const outcome = (['failed', 'unanswered'] as const).find((name) =>
+  const all = [...before.windows, ...(counts.requests > 0 ? [{ ...span, ...counts, sample }] : [])]
+  const start = recentStart(all, span)
+  const windows = all.slice(start)
+  const past = all
+    .slice(0, start)
+    .reduce(recordPast, before.past)
+    .filter(({ fromMs }) => fromMs + blockMs > span.toMs - HOUR)
+  const now = sum(windows)
+  const frequent = (['failed', 'unanswered'] as const).filter(
+    (name) => now[name] >= minRise.failed && now[name] >= minShare[name] * now.requests
+  )
+  const usual = frequent.length === 0 ? emptySample : usualOf(past)
+  const then = countsOf(usual)
+  const outcome = frequent.find((name) =>
     hasRisen(name, now, then, limits[before.rise?.outcome === name ? 'stay' : 'begin'])
   )
-  const recentFromMs = latest[0]?.fromMs ?? span.fromMs
-  if (outcome === undefined) return { windows, recentFromMs, rise: null }
-  return {
-    recentFromMs,
-    windows: windows.map((window, index) =>
-      index >= start && window[outcome] > 0 ? { ...window, isRisen: true } : window
-    ),
-    rise: {
-      outcome,
-      count: now[outcome],
-      requests: now.requests,
-      spanMs: Math.round(span.toMs - recentFromMs),
-      usualPpm: then.requests === 0 ? null : Math.round((PPM * then[outcome]) / then.requests)
-    }
+  if (outcome === undefined) return { windows, past, usual, rise: null }
+  const rise = {
+    outcome,
+    count: now[outcome],
+    requests: now.requests,
+    spanMs: Math.round(span.toMs - (windows[0] ?? span).fromMs),
+    usualPpm: then.requests === 0 ? null : Math.round((PPM * then[outcome]) / then.requests)
   }
+  return { windows, past, usual, rise }
+}
+
+/** Latencies are left out, since adding them up is most of the work. */
+function recordPast(past: History, { sample, requests, failed, fromMs, toMs }: Window): History {
+  const routes = new Map([...sample.routes].map(([name, one]) => [name, { ...one, latency: [] }]))
+  const counted = { ...emptySample, requests, errors: failed, routes, durationMs: toMs - fromMs }
+  return recordSample(past, anyVersion, counted, fromMs)
+}
+
+function usualOf(past: History): Sample {
+  const { usual } = surveyOf(past, anyVersion)
+  return usual.errors >= outageShare * usual.requests ? emptySample : usual
 }
 
 /** Leaves out health checks, which would dilute the failures of a quiet service. */
@@ -115,23 +132,9 @@ function sum(all: readonly Counts[]): Counts {
   return total
 }
 
-function hasRisen(
-  outcome: Outcome,
-  now: Counts,
-  usual: Counts,
-  { factor, evidence }: (typeof limits)['begin']
-): boolean {
-  const share = now[outcome] / now.requests
-  if (now[outcome] < minCount || share < minShare[outcome]) return false
-  if (outcome === 'failed' && share >= outageShare) return true
-  if (usual.requests === 0 || share < (factor * usual[outcome]) / usual.requests) return false
-  const fit = (counts: Counts): number => logLikelihood(counts[outcome], counts.requests)
-  return fit(now) + fit(usual) - fit(sum([now, usual])) >= evidence
-}
-
-/** Of `count` in `total`, at the share that fits them best. */
-function logLikelihood(count: number, total: number): number {
-  // oxlint-disable-next-line no-restricted-properties -- for display, so nodes need not agree
-  const term = (part: number): number => (part <= 0 ? 0 : part * Math.log(part / total))
-  return term(count) + term(total - count)
+/** Unanswered requests can be usual in any number, as with long polling. */
+function hasRisen(outcome: Outcome, now: Counts, usual: Counts, needed: RiseLimits): boolean {
+  if (outcome === 'failed' && now.failed >= outageShare * now.requests) return true
+  const tally = (counts: Counts) => ({ failed: counts[outcome], requests: counts.requests })
+  return isAbove(tally(now), tally(usual), needed)
 }

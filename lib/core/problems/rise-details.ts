@@ -1,19 +1,15 @@
 /** Describes a rise in errors: its route, whether it has ended, and whether it began on another version. */
-import { HOUR, PPM } from '../base/units.ts'
+import { PPM } from '../base/units.ts'
 import type { RouteChange } from '../records/diagnosis.ts'
 import type { Sample } from '../rollout/analysis/sample.ts'
+import { endLimits } from '../rollout/analysis/usual.ts'
 import { countsOf, routeCountsOf, type Counts, type ErrorWatch, type Span } from './error-rise.ts'
 
-type Routes = ReadonlyMap<string, Counts>
 type Rise = NonNullable<ErrorWatch['rise']>
 type Outcome = 'failed' | 'unanswered'
 
 export interface RiseDetails {
   readonly release: string
-  /** The windows that may be part of a rise, oldest first. */
-  readonly recent: readonly (Pick<Span, 'release' | 'toMs'> & { readonly routes: Routes })[]
-  /** The earlier windows outside any rise, in which a request counts less as it gets older. */
-  readonly usual: Routes
   /** The routes of the present rise, worst first. */
   readonly routes: readonly Required<Omit<RouteChange, 'others' | 'alias'>>[]
   /** The last rise, on whichever version. */
@@ -28,8 +24,6 @@ export interface RiseDetails {
 
 export const noRiseDetails: RiseDetails = {
   release: '',
-  recent: [],
-  usual: new Map(),
   routes: [],
   last: null,
   cleanRequests: 0,
@@ -38,34 +32,19 @@ export const noRiseDetails: RiseDetails = {
 }
 
 /** A rise has ended once it would have failed this many requests. Chance does that once in a thousand times. */
-const missedFailures = 7
+const missedFailures = endLimits.evidence
 /** A route counts as affected with this many failures, at this multiple of its usual share. */
 const affected = { count: 3, factor: 2 }
-/** A route is forgotten once its requests count for less than this. */
-const forgottenRequests = 0.1
 
 /** Call it with each window of `watchErrors`, and the watch before and after that window. */
 export function followRise(
   details: RiseDetails,
   { before, after }: { readonly before: ErrorWatch; readonly after: ErrorWatch },
-  sample: Sample,
-  { release, fromMs, toMs }: Span
+  { release }: Span
 ): RiseDetails {
-  // At a switch, the last window of one version and the first of the next have the same times.
-  const all = [...details.recent, { release, toMs, routes: routeCountsOf(sample) }]
-  const recent = all.filter(
-    (one) => one.release === release && one.toMs > after.recentFromMs && one.routes.size > 0
-  )
-  const isUsual = (one: (typeof all)[number]): boolean =>
-    !recent.includes(one) &&
-    !after.windows.some(
-      (other) => other.isRisen && other.release === one.release && other.toMs === one.toMs
-    )
-  const kept = Math.max(0, 1 - (toMs - fromMs) / HOUR)
-  const usual = addRoutes(details.usual, kept, all.filter(isUsual))
   const { rise } = after
-  const routes = rise === null ? [] : risenRoutes(recent, usual, rise)
-  const next = { ...details, release, recent, usual, routes, last: rise ?? details.last }
+  const routes = rise === null ? [] : risenRoutes(after, rise)
+  const next = { ...details, release, routes, last: rise ?? details.last }
   const isNew = rise !== null && before.rise === null
   if (release === details.release) return isNew ? { ...next, ...failing } : next
   const wasFailing = before.rise !== null && details.state !== 'ended'
@@ -112,14 +91,11 @@ function outcomeOf({ outcome }: Rise): Outcome {
 }
 
 /** A route's new figure counts from its first failure, so that the time before does not dilute it. */
-function risenRoutes(
-  recent: RiseDetails['recent'],
-  usual: Routes,
-  rise: Rise
-): RiseDetails['routes'] {
+function risenRoutes(watch: ErrorWatch, rise: Rise): RiseDetails['routes'] {
+  const usual = routeCountsOf(watch.usual)
   const outcome = outcomeOf(rise)
   const since = new Map<string, Counts>()
-  for (const [name, counts] of recent.flatMap(({ routes }) => [...routes]))
+  for (const [name, counts] of watch.windows.flatMap(({ sample }) => [...routeCountsOf(sample)]))
     if (since.has(name) || counts[outcome] > 0) since.set(name, add(counts, since.get(name)))
   const shareOf = (counts: Counts): number => Math.round((PPM * counts[outcome]) / counts.requests)
   return [...since]
@@ -133,17 +109,6 @@ function risenRoutes(
     .filter(({ route }) => route.new >= affected.factor * (route.old ?? 0))
     .toSorted((a, b) => b.excess - a.excess)
     .map(({ route }) => route)
-}
-
-function addRoutes(usual: Routes, kept: number, windows: RiseDetails['recent']): Routes {
-  const sums = new Map<string, Counts>()
-  for (const [name, { requests, failed, unanswered }] of usual) {
-    const aged = { requests: kept * requests, failed: kept * failed, unanswered: kept * unanswered }
-    if (aged.requests >= forgottenRequests) sums.set(name, aged)
-  }
-  for (const [name, counts] of windows.flatMap(({ routes }) => [...routes]))
-    sums.set(name, add(counts, sums.get(name)))
-  return sums
 }
 
 function add(a: Counts, b: Counts | undefined): Counts {

@@ -1,7 +1,7 @@
 /** Compares an app that has new values with its own recent past, by the canary analysis. */
 import { MINUTE, SECOND } from '../base/units.ts'
 import { hasPassed, type Analysis } from '../rollout/analysis/analysis.ts'
-import { baselineOf, samplesOf } from '../rollout/analysis/baseline.ts'
+import { samplesOf, surveyOf, type History } from '../rollout/analysis/baseline.ts'
 import { beginAnalysis, type Canary } from '../rollout/analysis/driver.ts'
 import { beginOutputChecks } from '../rollout/analysis/error-output.ts'
 import { blameFor, blameSignalOf, type AnalysisContext } from '../rollout/analysis/finding.ts'
@@ -11,6 +11,7 @@ import {
   slowStartMs
 } from '../rollout/analysis/idle-workers.ts'
 import { isMeasurable } from '../rollout/analysis/measuring.ts'
+import type { Sample } from '../rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../rollout/plan/analysis-settings.ts'
 
 /** `idle`: a worker has fallen idle, and only the previous values can show whether it has jobs. */
@@ -32,6 +33,7 @@ export const variablesContext: AnalysisContext = {
 
 /** An app without traffic passes after this time, if it prints no errors. */
 const quietMs = 30 * SECOND
+const maxErrorShare = 0.4
 
 /**
  * The margins and metrics are those of the installed release's plan. A person waits for the verdict,
@@ -44,6 +46,8 @@ export function trialSettings(release: AnalysisSettings): AnalysisSettings {
     ...release,
     policy: release.policy === 'require' ? 'prefer' : release.policy,
     splitPpm: 0,
+    // The previous values are not tested, so a crawler could not be ruled out.
+    ignoredKinds: ['new-paths'],
     windowMs: 5 * SECOND,
     watchWindowMs: 40 * SECOND,
     minWarmUpMs: quietMs,
@@ -55,6 +59,12 @@ export function trialSettings(release: AnalysisSettings): AnalysisSettings {
     retryResults: results,
     watchMs: 0
   }
+}
+
+/** New values may fail where the app already does, unless it fails so much that wrong ones would not show. */
+function baselineOf(history: History, release: string): Sample {
+  const { usual, present } = surveyOf(history, release)
+  return present.errors >= maxErrorShare * present.requests ? usual : present
 }
 
 /** `releases` are the installed one, and then its predecessor, whose traffic serves if it has too little. */

@@ -1,5 +1,9 @@
 import { PPM } from '../../core/base/units.ts'
-import { usesSplit, type Precedent } from '../../core/rollout/analysis/analysis.ts'
+import {
+  asksAboutRegression,
+  usesSplit,
+  type Precedent
+} from '../../core/rollout/analysis/analysis.ts'
 import { baselineOf, blockMs, blocksPerRelease } from '../../core/rollout/analysis/baseline.ts'
 import {
   emptyCanary,
@@ -96,6 +100,8 @@ export class SimulatedAnalysis {
     const events: AnalysisEvent[] = []
     let [nowMs, switchedMs] = [startMs, startMs]
     for (let i = 0; i < windowsMax && attempt !== null; i++) {
+      // No signer answers in the model.
+      if (asksAboutRegression(attempt.analysis)) break
       const { state } = attempt.analysis
       if (state !== events.at(-1)?.state) events.push({ atMs: nowMs, state })
       const durationMs = nextWindowMs(attempt.analysis, settings)

@@ -86,6 +86,38 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
     edits: [[measuring, "current.warmedUpMs !== null || signal.duringWarmUp === 'all'", 'true']],
     search: 'analysis'
   },
+  'ended-incident': {
+    description: 'an incident that has ended stays in the baseline',
+    edits: [['core/rollout/analysis/usual.js', 'risen.at(-1)', 'undefined']],
+    search: 'clients'
+  },
+  'new-path-errors': {
+    description: 'server errors on paths that never worked do not count',
+    edits: [[signals, 'if (requests < minRequests)', 'if (true)']],
+    search: 'clients'
+  },
+  'incident-ignored': {
+    description: 'a release is compared with the time before an incident that goes on',
+    edits: [['core/rollout/analysis/survey.js', 'risen.size === 0', 'true']],
+    search: 'clients'
+  },
+  'back-to-worse': {
+    description: 'a node goes back to a version that failed more requests',
+    edits: [['core/rollout/analysis/replaced-version.js', 'if (wasWorse(replaced))', 'if (false)']],
+    search: 'clients'
+  },
+  'unproven-baseline': {
+    description: 'a release is compared with the unproven release that it supersedes',
+    edits: [[driver, 'provenBaseline(canary, upgrade)', 'null']],
+    suits: ({ steps }) =>
+      steps.some((step, index) => {
+        const last = steps[index - 1]
+        const isRepeated = [last, step].every(
+          (one) => one?.tag === 'release' && one.quality === 'errors'
+        )
+        return isRepeated && step.tag === 'release' && step.via === 'supersede'
+      })
+  },
   'analysis-watch': {
     description: 'a regression after the result is not noticed',
     edits: [[measuring, 'findRegression(late, signals, settings) ?? analysis', 'analysis']],

@@ -1,4 +1,5 @@
 /** The seeded searches besides the histories of releases. Each returns the violation of a seed. */
+import { playClients } from '../../support/core/client-verdicts.ts'
 import { playDelays } from '../../support/core/rollout/delayed-fleet.ts'
 import { playWorker } from '../../support/core/workers.ts'
 import { playAnalysis } from '../../support/histories/analysis-history.ts'
@@ -21,6 +22,7 @@ import { play } from '../../support/histories/world.ts'
 export const searches = {
   analysis: async (seed: number) => playAnalysis(seed).violation,
   busy: async (seed: number) => (await play(drawBusyHistory(seed))).violation?.message ?? null,
+  clients: async (seed: number) => playClients(seed).violation,
   delays: async (seed: number) => playDelays(seed),
   estimates: async (seed: number) => {
     const fleets = Object.values(slowFleets)

@@ -174,10 +174,8 @@ export class Checker {
         knowledge.knows(server, `${server.name} saw ${other.name} complete`, knownByMs)
     )
     if (installed && newer) this.fail('old release', `${text}, but saw ${newer.seq} complete`)
-    // A fix for trouble that began before its rollout need only be no worse.
-    const troubleMs = installed?.failedOn.get(server) ?? Infinity
-    const isBroken = installed?.build.quality === 'errors' || server.runs === null
-    if (isBroken && troubleMs < Infinity) this.#mask(release, 'the old version was broken before')
+    if (installed && this.#hasBrokenBaseline(server, installed))
+      this.#allowErrors(release, 'the last proven version was broken before')
     const current = this.inService(witnesses, knownByMs)
     if (current === undefined) return
     if (!installed) this.#count('first install with a release in service')
@@ -215,9 +213,19 @@ export class Checker {
     for (const approval of release.awaits) this.fail('approval', `${text} without ${approval}`)
   }
 
-  #mask(release: Published, why: string): void {
-    if (release.build.quality !== 'errors' || release.isMasked) return
-    release.isMasked = true
+  /** A fix need only be no worse than the last proven version. An unproven one excuses nothing. */
+  #hasBrokenBaseline(server: Server, installed: Published): boolean {
+    if (!installed.failedOn.has(server)) return false
+    if (installed.build.quality !== 'errors') return server.runs === null
+    const isFirstInstall = server.app.pointer?.prev === null
+    const completion = `${server.name} saw ${installed.name} complete`
+    const isCompleted = this.knowledge.knows(server, completion, this.#network.nowMs)
+    return isFirstInstall || isCompleted || installed.lacksBaseline
+  }
+
+  #allowErrors(release: Published, why: string): void {
+    if (release.build.quality !== 'errors' || release.lacksBaseline) return
+    release.lacksBaseline = true
     this.#count(`errors pass: ${why}`)
   }
 
@@ -234,7 +242,7 @@ export class Checker {
         (release.failedOn.has(member) && member instanceof Server
           ? member.app.pointer?.release !== release.name || member.app.pointer.prev !== null
           : (this.find(member.installed)?.seq ?? Infinity) < release.seq)
-      if (!members.some(canCompare)) this.#mask(release, 'it is a first install everywhere')
+      if (!members.some(canCompare)) this.#allowErrors(release, 'it is a first install everywhere')
     }
   }
 

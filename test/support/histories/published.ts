@@ -69,7 +69,7 @@ export class Published {
   /** `--wait` has reported it stalled. */
   isStalled = false
   /** A server has started it without a good release to compare its errors with. */
-  isMasked = false
+  lacksBaseline = false
   /** A server's full disk has kept it from being tried. */
   wasBlocked = false
   /** The liar of an open network has reported against it, or in its favour. */
@@ -103,7 +103,7 @@ export class Published {
 
   /** Whether a server can find nothing wrong with it. */
   get looksGood(): boolean {
-    return !['crash', 'errors'].includes(this.build.quality) || this.isMasked
+    return !['crash', 'errors'].includes(this.build.quality) || this.lacksBaseline
   }
 
   /** Whether it may run on more than one server. */

@@ -5,6 +5,7 @@ import type { ActivityCheck } from './idle-workers.ts'
 import type { ResourceCheck } from './resources.ts'
 import { emptySample, type Sample } from './sample.ts'
 import type { AnalysisState, Coverage } from './types.ts'
+import type { Tally } from './usual.ts'
 
 /** What other nodes had reported about the release when an attempt began. */
 export interface Precedent {
@@ -43,6 +44,17 @@ export interface BlockingFinding {
   readonly limitMs: number | null
 }
 
+/** The version that a release has replaced, if that was in an incident or unproven. */
+export interface ReplacedVersion {
+  /** What it did just before the switch. */
+  readonly before: Sample
+  readonly isProven: boolean
+  /** Whether it printed far more errors than the last proven version. */
+  readonly hasPrintedMore: boolean
+  /** The release's own recent requests. */
+  readonly since: Tally
+}
+
 export interface Analysis extends Precedent {
   readonly state: AnalysisState
   readonly method: 'baseline' | 'split'
@@ -68,8 +80,9 @@ export interface Analysis extends Precedent {
   readonly watchMs: number
   /** Windows with data: of this attempt or watch, and after a regression of `recent`. */
   readonly windows: number
-  /** The old version before the upgrade. */
+  /** The last proven version before the upgrade. */
   readonly baseline: Sample
+  readonly replaced?: ReplacedVersion | undefined
   /** The old version during a split or since the rollback. */
   readonly control: Sample
   /** The new version in this attempt, or during its late regression. */
@@ -128,6 +141,11 @@ export function regress(analysis: Analysis, signal: string): Analysis {
 /** What blocks the rollout, in words. */
 export function holdOf({ question, resources }: Analysis): string | null {
   return question?.text ?? resources?.hold ?? null
+}
+
+/** Whether the node keeps a release that has regressed, and asks the signers. */
+export function asksAboutRegression({ state, question }: Analysis): boolean {
+  return state === 'regressed' && question !== null
 }
 
 /** Whether the analysis needs further windows to reach a result. */

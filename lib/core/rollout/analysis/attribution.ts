@@ -106,13 +106,17 @@ export function attribute(
   return recovery === 'recovered' ? applyBlame(analysis, context, 'fails', 'ended') : analysis
 }
 
+function predatesRelease({ signal, earlierFaults }: Analysis): boolean {
+  return signal !== null && earlierFaults.includes(signal)
+}
+
 /** The old version has not recovered in the time that it was given. */
 function endWait(before: Analysis, settings: AnalysisSettings, context: AnalysisContext): Analysis {
-  const { control, signal, earlierFaults } = before
+  const { control } = before
   const seen = {
     of: 'lasting-outage',
     isLastAttempt: isLastAttempt(before),
-    predatesRelease: signal !== null && earlierFaults.includes(signal)
+    predatesRelease: predatesRelease(before)
   } as const
   const row = blameFor(blameSignalOf(before), seen, context)
   // Output that never ends is no noise of a start, which the next attempt might repeat.
@@ -139,7 +143,9 @@ export function applyBlame(
     of: 'old-version',
     oldVersion,
     symptom,
-    isLastAttempt: isLastAttempt(before)
+    isLastAttempt: isLastAttempt(before),
+    // A later attempt has already been compared with the old version in that incident.
+    predatesRelease: before.attempt === 1 && predatesRelease(before)
   } as const
   return carryOut(before, blameFor(blameSignalOf(before), seen, context))
 }

@@ -5,7 +5,9 @@
 import { memoize } from '../../base/memoize.ts'
 import { cached } from '../../base/once.ts'
 import { MINUTE } from '../../base/units.ts'
+import { unmatchedRoute } from '../../records/measurement.ts'
 import {
+  asksAboutRegression,
   endedChecks,
   hasPassed,
   isUndecided,
@@ -28,7 +30,7 @@ import {
   hasNewBaseline,
   withFirstAnswer
 } from './attribution.ts'
-import { baselineOf, recordSample, samplesOf, withoutLaterRoutes } from './baseline.ts'
+import { recordSample, samplesOf, surveyOf, withoutLaterRoutes } from './baseline.ts'
 import { noCoverage, withCoverage } from './coverage.ts'
 import { beginDeclared, hasOpenPause, type Declaration } from './declared/checks.ts'
 import { noMovements, withMovements, type Movements } from './declared/movement.ts'
@@ -50,15 +52,20 @@ import {
 import {
   comparedHistories,
   earlierFaultsOf,
+  hasKeptBaseline,
+  provenBaseline,
   type Histories,
   type KeptBaseline
 } from './kept-baseline.ts'
 import { compareWithBaseline, measure, watch } from './measuring.ts'
 import { attributeProcessFinding, checkProcesses } from './process-findings.ts'
+import { followQuestion, withOldVersion } from './question.ts'
+import { replacedVersion, withRequests } from './replaced-version.ts'
 import { observeOldVersion, observeWithoutRollback } from './request-recovery.ts'
 import { beginResourceCheck, recordUsage, type Usage } from './resources.ts'
 import { userOutcomes } from './routes.ts'
 import { emptySample, type Sample } from './sample.ts'
+import { withPresent } from './survey.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import {
   beginVerification,
@@ -84,6 +91,8 @@ export interface Attempt extends Upgrade {
 export interface Canary extends Histories {
   /** Absent until a later release than the running one has begun. */
   readonly kept?: KeptBaseline
+  /** While later versions are unproven: the copy of the last proven one. */
+  readonly proven?: KeptBaseline | undefined
   /** Absent until the app has offered a reading. */
   readonly movements?: Movements
   readonly attempt: Attempt | null
@@ -149,7 +158,8 @@ export function followInstallation(canary: Canary, installation: Installation): 
   if (attempt === null || running === attempt.release) return attempt
   const { analysis } = attempt
   // A crash, a halt, an operator or the next release ended the attempt.
-  if (running !== attempt.previous || analysis.state === 'measuring') return null
+  const isOpen = analysis.state === 'measuring' || asksAboutRegression(analysis)
+  if (running !== attempt.previous || isOpen) return null
   if (analysis.state === 'regressed')
     return { ...attempt, analysis: afterRollback(analysis, installation.context(attempt)) }
   if (!isWatching(analysis)) return attempt
@@ -167,31 +177,44 @@ function beginAttempt(
   const last = attempt?.release === upgrade.release ? attempt.analysis : null
   const precedent = installation.precedent(upgrade.release)
   const usesRecent = installation.isWidened === true || (last !== null && hasNewBaseline(last))
-  const measured = usesRecent ? canary : comparedHistories(canary, upgrade, precedent)
+  const proven = provenBaseline(canary, upgrade)
+  const reference = proven?.previous ?? upgrade.previous
+  const recent = usesRecent ? canary : comparedHistories(canary, upgrade, precedent)
+  const atBeginning = proven ?? ((hasKeptBaseline(canary, upgrade) && canary.kept) || canary)
   const isCompared = settings.policy !== 'off'
-  const past = isCompared ? measured : emptyCanary
+  const past = isCompared ? (proven ?? recent) : emptyCanary
   const earlier = isCompared ? returnsTo.flatMap((one) => samplesOf(canary.history, one)) : []
-  const baseline = withoutLaterRoutes(baselineOf(past.history, upgrade.previous), earlier)
-  const resources = beginResourceCheck(past.usage, upgrade.previous, settings)
-  const worked = samplesOf(past.activities, upgrade.previous)
-  const isUnmeasured = userOutcomes(baseline).good < minRequests
-  const retried = last?.state === 'retrying' ? last.declared : null
+  const retried = last?.state === 'retrying' ? last : null
+  const then = surveyOf(past.history, reference)
+  const isKept = past.history !== canary.history
+  const now = !isKept ? then : surveyOf(isCompared ? canary.history : [], upgrade.previous)
+  // An incident that is older than the rollout, and a crawler, count as they are at each switch. An
+  // unproven version can only show that an incident has ended.
+  const current = withPresent(retried?.baseline ?? then.present, now.present, (route, isOutdated) =>
+    proven
+      ? isOutdated && then.risen.has(route)
+      : isOutdated || (isKept && then.risen.has(route)) || route === unmatchedRoute
+  )
+  const baseline = withoutLaterRoutes(current, earlier)
+  const resources = beginResourceCheck(past.usage, reference, settings)
+  const worked = samplesOf(past.activities, reference)
+  const isUnmeasured = userOutcomes(then.usual).good < minRequests
   const old = {
-    blocks: samplesOf(measured.history, upgrade.previous),
+    blocks: samplesOf(recent.history, upgrade.previous),
+    provenBlocks: proven?.history.map(({ sample }) => sample),
     movements: canary.movements ?? noMovements,
     checks: attempt?.release === upgrade.previous ? attempt.analysis.declared : null
   }
-  const analysis = beginAnalysis(last, baseline, settings, {
+  const analysis = beginAnalysis(last && { ...last, baseline }, baseline, settings, {
     ...precedent,
     verifies,
-    declared: declaration && beginDeclared(declaration, old, retried, settings),
-    earlierFaults: earlierFaultsOf(canary, upgrade),
+    declared: declaration && beginDeclared(declaration, old, retried?.declared ?? null, settings),
+    earlierFaults: earlierFaultsOf(atBeginning, reference, settings),
+    replaced: replacedVersion(canary, upgrade.previous, now.present, proven),
     resources,
     oldWorkers: beginOldWorkerCheck(worked),
     activity: beginActivityCheck(worked, settings),
-    outputs: resources
-      ? beginOutputChecks(samplesOf(past.usage, upgrade.previous), isUnmeasured)
-      : []
+    outputs: resources ? beginOutputChecks(samplesOf(past.usage, reference), isUnmeasured) : []
   })
   return { ...identity, analysis: withCoverage(analysis, worked, settings) }
 }
@@ -240,10 +263,22 @@ export function observeTraffic(
   window: JudgedWindow,
   settings: AnalysisSettings
 ): Attempt {
-  const { context } = window
-  const next = runChecks(attempt, window, withoutIgnoredSignals(settings, context))
-  const analysis = followOutage(next.analysis, settings, context)
+  const counted = countRequests(attempt, window)
+  const context = withOldVersion(window.context, counted.analysis, settings)
+  const next = runChecks(counted, { ...window, context }, withoutIgnoredSignals(settings, context))
+  const followed = followOutage(next.analysis, settings, context)
+  const analysis = followQuestion(attempt.analysis, followed, window, settings)
   return analysis === next.analysis ? next : { ...next, analysis }
+}
+
+function countRequests(attempt: Attempt, { samples }: TrafficWindow): Attempt {
+  const { release, analysis } = attempt
+  const sample = samples.get(release)
+  if (analysis.replaced === undefined || sample === undefined) return attempt
+  return {
+    ...attempt,
+    analysis: { ...analysis, replaced: withRequests(analysis.replaced, sample) }
+  }
 }
 
 /** The signals of a baseline are cached by the identity of the settings. */
@@ -255,7 +290,9 @@ function withoutIgnoredSignals(
   settings: AnalysisSettings,
   context: AnalysisContext
 ): AnalysisSettings {
-  const ignoredKinds = (['refusals', 'latency'] as const).filter((kind) => isIgnored(kind, context))
+  const ignoredKinds = (['refusals', 'latency', 'new-paths'] as const).filter((kind) =>
+    isIgnored(kind, context)
+  )
   if (ignoredKinds.length === 0) return settings
   return cached(narrowedSettings(settings), ignoredKinds.join(), () => ({
     ...settings,
@@ -317,15 +354,19 @@ export function observeVerification(
   settings: AnalysisSettings,
   context: AnalysisContext
 ): Attempt {
-  const { verification } = attempt.analysis
-  if (verification === null || !isVerificationDue(attempt.analysis)) return attempt
-  const waitMs = verifyIntervalMs(attempt.analysis, settings)
+  const { analysis: before } = attempt
+  const { verification } = before
+  if (verification === null || !isVerificationDue(before)) return attempt
+  const waitMs = verifyIntervalMs(before, settings)
   const run = { ...result, last: { ...verification, waitMs } }
   const analysis =
     observedRelease(attempt) === attempt.release
-      ? verifyNewVersion(attempt, run, settings, context)
-      : verifyOldVersion(attempt.analysis, run, settings, context)
-  return { ...attempt, analysis }
+      ? verifyNewVersion(attempt, run, settings, withOldVersion(context, before, settings))
+      : verifyOldVersion(before, run, settings, context)
+  return {
+    ...attempt,
+    analysis: followQuestion(before, analysis, { durationMs: 0, context }, settings)
+  }
 }
 
 type VerifyRun = VerifyResult & { readonly last: Verification }
@@ -407,7 +448,13 @@ export function beginAnalysis(
     Precedent &
       Pick<
         Analysis,
-        'resources' | 'outputs' | 'activity' | 'oldWorkers' | 'declared' | 'earlierFaults'
+        | 'resources'
+        | 'outputs'
+        | 'activity'
+        | 'oldWorkers'
+        | 'declared'
+        | 'earlierFaults'
+        | 'replaced'
       > & {
         verifies: boolean
       }
@@ -434,6 +481,7 @@ export function beginAnalysis(
     watchMs: 0,
     windows: 0,
     baseline: retried?.baseline ?? baseline,
+    replaced: start.replaced,
     control: emptySample,
     canary: emptySample,
     recent: emptySample,
@@ -452,7 +500,9 @@ export function beginAnalysis(
     declared: start.declared ?? null,
     verification: start.verifies === true ? beginVerification(retried) : null
   }
-  const isSplit = settings.splitPpm > 0 && settings.policy !== 'off'
+  // An unproven version is no control either.
+  const isSplit =
+    settings.splitPpm > 0 && settings.policy !== 'off' && start.replaced?.isProven !== false
   return isSplit ? analysis : compareWithBaseline(analysis, settings)
 }
 

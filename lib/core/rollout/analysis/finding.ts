@@ -31,6 +31,10 @@ export interface AnalysisContext extends Pick<
   readonly failsOnOldNodes: boolean
   /** The findings that the release's author or its signers have accepted. */
   readonly accepted: readonly BlameSignal[]
+  /** Whether a `widen` has answered a question about the release. */
+  readonly isAnswered?: boolean
+  /** The analysis adds this fact itself. */
+  readonly isOldVersionNoBetter?: boolean
 }
 
 /** The kind of the regression that an analysis has found. */
@@ -71,7 +75,7 @@ export type Observation =
   /** The node has rolled back, and has checked the old version. */
   | ({ readonly of: 'old-version' } & Pick<
       AnalysisFacts,
-      'oldVersion' | 'symptom' | 'isLastAttempt'
+      'oldVersion' | 'symptom' | 'isLastAttempt' | 'predatesRelease'
     >)
   /** The old version still fails, after its turn. */
   | ({ readonly of: 'ongoing-outage' } & Pick<AnalysisFacts, 'oldVersion' | 'isLastAttempt'>)
@@ -109,7 +113,8 @@ function analysisFacts(
     isLastAttempt: 'isLastAttempt' in seen && seen.isLastAttempt,
     hasHadTurn: seen.of === 'ongoing-outage',
     isDeclared: seen.of === 'declared-outage',
-    predatesRelease: seen.of === 'lasting-outage' && seen.predatesRelease,
+    predatesRelease: 'predatesRelease' in seen && seen.predatesRelease,
+    isOldVersionNoBetter: context.isOldVersionNoBetter === true,
     isWidened: context.isWidened,
     isHotfix,
     isRollback,
@@ -140,4 +145,10 @@ export function lastingAction(
 /** Whether a finding of this kind would have no effect, so that its check can end. */
 export function isIgnored(signal: BlameSignal, context: AnalysisContext): boolean {
   return lastingAction(signal, context) === 'continue'
+}
+
+/** Whether the node rolls back now, to test the old version. */
+export function goesBack(analysis: Analysis, context: AnalysisContext): boolean {
+  if (analysis.state !== 'regressed' || analysis.question !== null) return false
+  return lastingAction(blameSignalOf(analysis), context) === 'test-previous'
 }

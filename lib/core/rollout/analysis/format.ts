@@ -61,7 +61,8 @@ const sample = json.object<Sample>({
   latency: ['latency', json.array(json.count)],
   metrics: ['metrics', map(totals)],
   routes: ['routes', json.withDefault(map(route), new Map())],
-  durationMs: ['durationMs', json.withDefault(json.number, 0)]
+  durationMs: ['durationMs', json.withDefault(json.number, 0)],
+  routeMs: ['routeMs', json.optional(map(json.number))]
 })
 
 const usage = json.object<Usage>({
@@ -156,7 +157,8 @@ function history<T>(format: json.Format<T>): json.Format<History<T>> {
       release: ['release', json.string],
       fromMs: ['fromMs', json.number],
       sample: ['sample', format],
-      parts: ['parts', json.optional(json.array(format))]
+      parts: ['parts', json.optional(json.array(format))],
+      calm: ['calm', json.optional(format)]
     })
   )
 }
@@ -169,6 +171,13 @@ const question = json.struct({
 })
 
 const regression = json.struct({ signal: json.string, route: json.nullable(json.string) })
+
+const replaced = json.struct({
+  before: sample,
+  isProven: json.boolean,
+  hasPrintedMore: json.boolean,
+  since: json.struct({ failed: json.number, requests: json.number })
+})
 
 const keptBaseline = json.struct({
   release: json.string,
@@ -200,6 +209,7 @@ const storedAnalysis = json.object<StoredAnalysis>({
   watchMs: ['watchMs', json.withDefault(json.number, 0)],
   windows: ['windows', json.count],
   baseline: ['baseline', sample],
+  replaced: ['replaced', json.optional(replaced)],
   control: ['control', sample],
   canary: ['canary', sample],
   recent: ['recent', sample],
@@ -270,6 +280,7 @@ export function canaryFormat(names: { attempt: string; id: string }): json.Forma
       usage: ['usage', json.withDefault(history(usage), [])],
       activities: ['activities', json.withDefault(history(map(activity)), [])],
       kept: ['kept', json.optional(keptBaseline)],
+      proven: ['proven', json.optional(keptBaseline)],
       movements: ['movements', json.optional(map(movementFormat))],
       testers: [
         'testers',

@@ -2,14 +2,23 @@
  * A release can break its predecessor on every node, for example by migrating a shared database. So a
  * node keeps the old version's measurements from the moment at which the release begins anywhere.
  */
+import { MINUTE } from '../../base/units.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Activities } from './activity.ts'
-import type { Precedent } from './analysis.ts'
-import { baselineOf, blockMs, samplesOf, type History } from './baseline.ts'
+import { hasPassed, holdOf, type Analysis, type Precedent } from './analysis.ts'
+import {
+  baselineOf,
+  blockMs,
+  latestOf,
+  partsOf,
+  samplesOf,
+  surveyOf,
+  type History
+} from './baseline.ts'
 import { beginOutputChecks, exceedsLimit, outputSignal } from './error-output.ts'
 import { isMeasurable } from './measuring.ts'
 import { beginResourceCheck, type Usage } from './resources.ts'
-import { addSamples, emptySample, type Sample } from './sample.ts'
+import type { Sample } from './sample.ts'
 import { isBeyondLimit, isClearlyBeyond } from './sequential-test.ts'
 import { minBadRequests, type Signal } from './signal.ts'
 import { signalsFor } from './signals.ts'
@@ -30,10 +39,15 @@ export type KeptBaseline = Histories & Versions
 
 interface Measurements extends Histories {
   readonly kept?: KeptBaseline
+  /** While later versions are unproven: the copy of the last proven one. */
+  readonly proven?: KeptBaseline | undefined
+  readonly attempt: (Versions & { readonly analysis: Analysis }) | null
 }
 
 /** Load and dependencies drift during a long rollout, so only twice the margins show a broken version. */
 const driftFactor = 2
+/** Failures that begin so soon after a release has begun are taken to be its effect. */
+const effectMs = 10 * MINUTE
 
 export function hasKeptBaseline({ kept }: Measurements, { release, previous }: Versions): boolean {
   return kept?.release === release && kept.previous === previous
@@ -49,6 +63,9 @@ export function keepBaseline<T extends Measurements>(
   beganMs = Infinity
 ): T {
   if (hasKeptBaseline(record, versions)) return record
+  const { kept: last } = record
+  if (last?.previous === versions.previous && hasFailedSince(last, record.history))
+    return { ...record, kept: { ...last, ...versions } }
   const ofPrevious = <U>(blocks: History<U>): History<U> => {
     const all = blocks.filter(({ release }) => release === versions.previous)
     const earlier = all.filter(({ fromMs }) => fromMs + blockMs <= beganMs)
@@ -61,7 +78,49 @@ export function keepBaseline<T extends Measurements>(
     usage: ofPrevious(usage),
     activities: ofPrevious(activities)
   }
-  return { ...record, kept }
+  const proven = record.proven ?? (last?.release === versions.previous ? last : undefined)
+  return withProof({ ...record, kept, proven }, versions.previous, () => false)
+}
+
+/** Whether an incident goes on that began with the release for which `kept` was made. */
+function hasFailedSince(kept: KeptBaseline, history: History): boolean {
+  const untilMs = (kept.history.at(-1)?.fromMs ?? -Infinity) + blockMs + effectMs
+  const soon = history.filter(({ fromMs }) => fromMs < untilMs)
+  const risenIn = (blocks: History) => surveyOf(blocks, kept.previous).risen
+  const [before, then] = [risenIn(kept.history), risenIn(soon)]
+  return [...risenIn(history)].some((route) => then.has(route) && !before.has(route))
+}
+
+/**
+ * Forgets the copy of the last proven version once the node has returned to it, or a later one is
+ * proven: that has passed here, or its rollout has completed.
+ */
+export function withProof<T extends Measurements>(
+  record: T,
+  running: string,
+  isCompleted: (release: string) => boolean
+): T {
+  const { proven, kept, attempt } = record
+  if (proven === undefined) return record
+  const analysis = attempt?.release === running ? attempt.analysis : null
+  const isProven =
+    running === proven.previous ||
+    (analysis !== null && hasPassed(analysis) && holdOf(analysis) === null) ||
+    isCompleted(running) ||
+    (kept?.release === running && isCompleted(kept.previous))
+  return isProven ? { ...record, proven: undefined } : record
+}
+
+/** The copy that takes the place of an unproven predecessor, unless only that has been measured. */
+export function provenBaseline(
+  { proven, history }: Measurements,
+  { previous, settings }: Versions & { readonly settings: AnalysisSettings }
+): KeptBaseline | null {
+  if (proven === undefined || proven.previous === previous) return null
+  const isShort =
+    !isMeasurable(baselineOf(proven.history, proven.previous), settings) &&
+    isMeasurable(baselineOf(history, previous), settings)
+  return isShort ? null : proven
 }
 
 /**
@@ -103,16 +162,13 @@ function hasBegunToFail(
 
 /** The signals in which the old version was already worse than usual when the release began. */
 export function earlierFaultsOf(
-  record: Measurements,
-  upgrade: Versions & { readonly settings: AnalysisSettings }
+  { history, usage }: Histories,
+  previous: string,
+  settings: AnalysisSettings
 ): readonly string[] {
-  const { previous, settings } = upgrade
-  const { history, usage } = (hasKeptBaseline(record, upgrade) && record.kept) || record
-  const last = samplesOf(history, previous).reduceRight(
-    (sum, block) => (sum.requests < minRequests ? addSamples(sum, block) : sum),
-    emptySample
-  )
-  const names = signalsFor(baselineOf(history, previous), settings)
+  const parts = history.filter(({ release }) => release === previous).flatMap(partsOf)
+  const last = latestOf(parts, minRequests)
+  const names = signalsFor(surveyOf(history, previous).usual, settings)
     .filter((signal) => isWorse(signal, last))
     .map(({ name }) => name)
   const blocks = samplesOf(usage, previous)
@@ -126,7 +182,7 @@ function isWorse(signal: Signal, sample: Sample): boolean {
   return observed.bad >= minBadRequests && isClearlyBeyond(observed)
 }
 
-function printsMore(usual: readonly Usage[], blocks: readonly Usage[], factor = 1): boolean {
+export function printsMore(usual: readonly Usage[], blocks: readonly Usage[], factor = 1): boolean {
   return [true, false]
     .flatMap((includesMain) => beginOutputChecks(usual, includesMain))
     .some((check) => blocks.some((block) => exceedsLimit(check, block, factor)))

@@ -273,7 +273,8 @@ function conclude(
   const mayGiveUp =
     settings.policy !== 'require' && (isOver || mayEndUnmeasured(analysis, settings))
   // A regression is ruled out only by a measurement, however long the traffic takes to return.
-  const isOwed = signals.some(({ name }) => name === analysis.repeats?.signal)
+  const isOwed =
+    signals.some(({ name }) => name === analysis.repeats?.signal) && !wasBroken(analysis.baseline)
   return mayGiveUp && !isOwed ? accept(analysis, 'not-measured', settings) : analysis
 }
 

@@ -196,8 +196,10 @@ export function attributeProcessFinding(
   const signal = blameSignalOf(analysis)
   const { name, action } = blameFor(signal, { of: 'new-version', symptom: 'lasting' }, context)
   const decided = { ...analysis, decidedBy: name }
-  if (analysis.state === 'regressed')
-    return action === 'test-previous' ? analysis : compareWithBaseline(decided, settings)
+  if (analysis.state === 'regressed') {
+    const stays = action === 'test-previous' || (action === 'ask' && analysis.question !== null)
+    return stays ? analysis : compareWithBaseline(decided, settings)
+  }
   if (action === 'continue') return { ...enter(decided, 'retrying'), confirmations: 0 }
   if (signal !== 'idle') return attributeOutput(analysis, window, settings)
   if (analysis.activity === null) return attribute(analysis, 'affected', settings, context)

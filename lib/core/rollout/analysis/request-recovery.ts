@@ -5,8 +5,8 @@ import { attribute, attributeWithoutRollback, isLastAttempt, type Recovery } fro
 import type { AnalysisContext } from './finding.ts'
 import { addSamples, emptySample, type Sample } from './sample.ts'
 import { isClearlyBeyond, type Observation } from './sequential-test.ts'
-import { minBadRequests, type Signal } from './signal.ts'
-import { signalsOf } from './split.ts'
+import { minBadRequests } from './signal.ts'
+import { regressedSignal, signalsOf } from './split.ts'
 
 const recoveryWindows = 6
 const failedRequestSignals = new Set(['errors', 'unanswered requests'])
@@ -33,10 +33,11 @@ export function observeWithoutRollback(
   context: AnalysisContext
 ): Analysis {
   const [analysis, recovery] = checkRecovery(before, window.new, window.durationMs, settings)
-  if (recovery !== 'recovered' || isLastAttempt(analysis))
+  // Neither a rollback nor a question ends in a verdict, so their attempts need no limit.
+  const isAsking = analysis.question !== null
+  if (recovery !== 'recovered' || (isLastAttempt(analysis) && !isAsking))
     return attributeWithoutRollback(analysis, null, settings, context)
-  // A rollback gets no verdict, so its attempts need no limit.
-  const attempt = analysis.attempt + (context.isRollback ? 0 : 1)
+  const attempt = analysis.attempt + (context.isRollback || isAsking ? 0 : 1)
   const next = { ...analysis, attempt, lastingSignal: null }
   return attributeWithoutRollback(next, recovery, settings, context)
 }
@@ -55,13 +56,6 @@ export function failsOtherRequests(
     .filter(({ route }) => route === null || route === analysis.route)
     .map((signal) => signal.observe(sample))
     .some((observed) => observed.bad >= minBadRequests && isClearlyBeyond(observed))
-}
-
-/** The signal that raised the alarm. */
-function regressedSignal(analysis: Analysis, settings: AnalysisSettings): Signal | null {
-  const matches = ({ name, route }: Signal): boolean =>
-    name === analysis.signal && route === analysis.route
-  return signalsOf(analysis, settings).find(matches) ?? null
 }
 
 /**
@@ -83,7 +77,12 @@ function checkRecovery(
   const checked = { ...analysis, recent: emptySample, windows: 0 }
   const regression = signal.observe(analysis.canary)
   const share = badShare(signal.observe(recent))
-  if (share <= Math.sqrt(regression.limit * badShare(regression))) {
+  // An unproven version has recovered once it is as it was, which may be beyond the limit.
+  const { replaced, state } = analysis
+  const old =
+    replaced?.isProven === false && state !== 'regressed' && signal.observe(replaced.before)
+  const limit = Math.max(regression.limit, old && old.total > 0 ? badShare(old) : 0)
+  if (share <= Math.sqrt(limit * badShare(regression))) {
     const isUnclear =
       analysis.state === 'verifying' && failsOtherRequests(analysis, recent, settings)
     return isUnclear

@@ -3,7 +3,7 @@
  * in the mix of routes neither hides nor causes an alarm. Each kind of signal exists once for all
  * routes together and, with wider margins, once for each route that has enough requests.
  */
-import type { RouteCounts } from '../../records/measurement.ts'
+import { unmatchedRoute, type RouteCounts } from '../../records/measurement.ts'
 import { countAbove, countFrom, cutoffAt, interpolatedMs } from './histogram.ts'
 import {
   allRequests,
@@ -11,20 +11,25 @@ import {
   hasRoutes,
   hasWorked,
   isUserRoute,
+  lostOf,
+  tallyOf,
   type Routes
 } from './routes.ts'
-import { requestsOf, type Sample } from './sample.ts'
+import { requestsOf, routeMsOf, type Sample } from './sample.ts'
 import { upperBound, type Observation } from './sequential-test.ts'
 import {
   limitBeside,
+  newPathSignal,
   noObservation,
   refusalSignal,
   tolerated,
   widened,
+  type Counts,
   type Margins,
   type Signal
 } from './signal.ts'
 import { minRequests } from '../plan/analysis-settings.ts'
+import { addTallies, boundOf, isAbove, minRise, noTally } from './usual.ts'
 
 export interface RequestMargins {
   readonly errors: Margins
@@ -58,6 +63,10 @@ type Counter = (route: RouteCounts) => number
 const minOwnSuccesses = 10
 /** A route that keeps this share of its usual successes has gained its 4xx from other clients. */
 const steadySuccessShare = 0.75
+/** A ratio means little at a high rate, so no margin exceeds this share of the good requests. */
+const maxLostShare = 1 / 3
+/** Beyond this, a route cannot become clearly worse. */
+const maxJudgedRate = 0.8
 
 /** The tail varies more than the median, so it has wider margins and needs more requests. */
 const quantiles = [
@@ -77,6 +86,9 @@ export function requestSignals(
   const all = [...routesOf(baseline)]
   const working = all.filter(([, route]) => hasWorked(route))
   const timed = isByRoute ? succeeded : inHistogram
+  const unmatched = tallyOf(baseline, unmatchedRoute)
+  // A path that always failed gets a route when a release makes some of its requests work.
+  const hasBrokenPaths = unmatched.failed > minRise.share * unmatched.requests
   const kinds = [
     errorKind(all, margins.errors),
     ...(isByRoute ? [refusalKind(working, baseline, margins.errors)] : []),
@@ -85,14 +97,41 @@ export function requestSignals(
   ]
   return [
     ...kinds.flatMap((kind) =>
-      hasPooledRules(kind) ? [pooledSignal(kind, routesOf, ignoresNewRoutes)] : []
+      hasPooledRules(kind) ? [pooledSignal(kind, routesOf, ignoresNewRoutes || hasBrokenPaths)] : []
     ),
     ...kinds.flatMap((kind) =>
       [...kind.single]
         .filter(([route]) => route !== allRequests)
         .map(([route, rule]) => routeSignal(kind, route, rule))
-    )
+    ),
+    ...newPathSignals(baseline, margins.errors, hasBrokenPaths)
   ]
+}
+
+/** Server errors on paths without a route, as a share of all requests. Their 4xx are a scanner's. */
+function newPathSignals(
+  baseline: Sample,
+  margins: Margins,
+  hasNewRoutes: boolean
+): readonly Signal[] {
+  const { failed: count, requests } = tallyOf(baseline, unmatchedRoute)
+  if (requests < minRequests) return []
+  const limit = limitOf(count, requests, margins)
+  const countsOf = (sample: Sample): Counts => {
+    const { failed: bad, requests: total } = tallyOf(sample, unmatchedRoute)
+    const added = [...(hasNewRoutes ? sample.routes : [])]
+      .filter(([name]) => isUserRoute(name) && !baseline.routes.has(name))
+      .reduce((sum, [, route]) => sum + lostOf(route), 0)
+    return { bad: Math.min(total, bad + added), total }
+  }
+  const observe: Signal['observe'] = (sample, control) => ({
+    ...countsOf(sample),
+    limit: control === undefined ? limit : limitBeside(countsOf(control), limit, margins)
+  })
+  const names = { name: newPathSignal, key: newPathSignal, route: null }
+  return limit < 1
+    ? [{ ...names, odds: 2, duringWarmUp: 'gross', hasData: () => false, observe }]
+    : []
 }
 
 const answered: Counter = ({ successes, failures }) => successes + failures
@@ -125,13 +164,13 @@ const refused: Counter = ({ refusals }) => refusals
 
 function refusalKind(working: readonly Entry[], baseline: Sample, errors: Margins): Kind {
   const margins = grossMargins(errors)
-  const unlessSteady = (rules: ReadonlyMap<string, Rule>): ReadonlyMap<string, Rule> =>
+  const unlessSteady = (rules: Kind['pooled']): ReadonlyMap<string, Rule> =>
     new Map(
-      [...rules].map(([name, rule]) => {
-        const usualPerMs = (baseline.routes.get(name)?.successes ?? 0) / baseline.durationMs
+      [...rules].flatMap(([name, rule]) => {
+        const usualPerMs = (baseline.routes.get(name)?.successes ?? 0) / routeMsOf(baseline, name)
         const bad: Rule['bad'] = ({ successes, refusals }, durationMs) =>
           durationMs > 0 && successes >= steadySuccessShare * usualPerMs * durationMs ? 0 : refusals
-        return [name, { ...rule, bad }]
+        return rule === null ? [] : [[name, { ...rule, bad }] as const]
       })
     )
   return {
@@ -158,24 +197,35 @@ function grossMargins(errors: Margins): Margins {
   return { ...widened(errors, 2, 1), absolute: Math.max(errors.absolute, 0.25) }
 }
 
-/** A route is held to its own rate, or to the upper bound for all routes if that is higher. */
+/**
+ * A route is held to its own rate, or to the upper bound for all routes if that is higher. That bound
+ * leaves out the routes that are clearly worse than the rest, as in an incident.
+ */
 function pooledRateRules(
   entries: readonly Entry[],
   bad: Counter,
   total: Counter,
   margins: Margins
-): { readonly rules: ReadonlyMap<string, Rule>; readonly fallback: Rule | null } {
-  const users = entries.filter(([name, route]) => isUserRoute(name) && total(route) > 0)
-  const sum = (count: Counter): number => users.reduce((n, [, route]) => n + count(route), 0)
-  if (sum(total) < minRequests) return { rules: new Map(), fallback: null }
-  const bound = upperBound(Math.min(1, sum(bad) / sum(total)), sum(total))
-  const ruleAt = (rate: number): Rule => {
-    const limit = tolerated(rate, margins)
-    return { bad, total, limit: Math.min(1, limit), controlBad: bad, margins }
+): { readonly rules: ReadonlyMap<string, Rule | null>; readonly fallback: Rule | null } {
+  const users = entries
+    .filter(([name, route]) => isUserRoute(name) && total(route) > 0)
+    .map(([name, route]) => ({
+      name,
+      failed: Math.min(bad(route), total(route)),
+      requests: total(route)
+    }))
+  const all = users.reduce(addTallies, noTally)
+  if (all.requests < minRequests) return { rules: new Map(), fallback: null }
+  const worse = new Set(users.filter((route) => isAbove(route, all)))
+  const bound = boundOf(users.filter((route) => !worse.has(route)).reduce(addTallies, noTally))
+  const ruleAt = (rate: number): Rule | null => {
+    const limit = capped(tolerated(rate, margins), rate, margins)
+    return limit < 1 ? { bad, total, limit, controlBad: bad, margins } : null
   }
-  const rules = users
-    .map(([name, route]) => [name, ruleAt(Math.max(bound, bad(route) / total(route)))] as const)
-    .filter(([, { limit }]) => limit < 1)
+  const rules = users.map((route) => {
+    const own = worse.has(route) ? boundOf(route) : route.failed / route.requests
+    return [route.name, ruleAt(Math.max(bound, own))] as const
+  })
   return { rules: new Map(rules), fallback: ruleAt(bound) }
 }
 
@@ -194,10 +244,19 @@ function singleRateRules(
 }
 
 function rateRule(old: RouteCounts, bad: Counter, total: Counter, margins: Margins): Rule {
-  const rate = Math.min(1, bad(old) / total(old))
-  const bound = upperBound(rate, total(old))
+  return { bad, total, limit: limitOf(bad(old), total(old), margins), controlBad: bad, margins }
+}
+
+function limitOf(bad: number, total: number, margins: Margins): number {
+  const rate = Math.min(1, bad / total)
+  const bound = upperBound(rate, total)
   const limit = Math.max(margins.ratio * rate, bound + margins.absolute)
-  return { bad, total, limit, controlBad: bad, margins }
+  return capped(limit, bound, margins)
+}
+
+function capped(limit: number, rate: number, { absolute }: Margins): number {
+  if (rate > maxJudgedRate) return 1
+  return Math.min(1, limit, rate + Math.max(absolute, maxLostShare) * (1 - rate))
 }
 
 const succeeded: Counter = ({ successes }) => successes

@@ -1,7 +1,8 @@
 /** Sorts a version's routes by what they can say about the next version. */
 import { unmatchedRoute, type RouteCounts } from '../../records/measurement.ts'
-import { addRouteCounts, emptyRoute, requestsOf, type Sample } from './sample.ts'
+import { addRouteCounts, emptyRoute, requestsOf, routeMsOf, type Sample } from './sample.ts'
 import { minRequests } from '../plan/analysis-settings.ts'
+import { addTallies, noTally, type Tally } from './usual.ts'
 
 export type Routes = Sample['routes']
 
@@ -58,6 +59,38 @@ export function userOutcomes(sample: Sample): { readonly good: number; readonly 
     bad += requestsOf(route) - route.successes
   }
   return { good, bad }
+}
+
+/** The requests that ended in a server error, or got no answer at all. */
+export function lostOf({ failures, unanswered, late }: RouteCounts): number {
+  return failures + Math.max(0, unanswered - late)
+}
+
+/**
+ * A route's requests that failed or were left waiting. Paths that have never worked have no
+ * successes, so their failures are set against the requests of all users.
+ */
+export function tallyOf(sample: Sample, name: string): Tally {
+  const route = sample.routes.get(name) ?? emptyRoute
+  if (name !== unmatchedRoute) {
+    const failed = Math.max(route.failures, route.unanswered, lostOf(route))
+    return { failed, requests: Math.max(failed, requestsOf(route)) }
+  }
+  let requests = lostOf(route)
+  for (const [other, counts] of sample.routes) {
+    const scale = routeMsOf(sample, name) / routeMsOf(sample, other)
+    if (isUserRoute(other)) requests += scale * Math.max(0, requestsOf(counts))
+  }
+  return { failed: lostOf(route), requests }
+}
+
+/** The same for all routes of users together. */
+export function userTally(sample: Sample): Tally {
+  if (sample.routes.size === 0) return { failed: sample.errors, requests: sample.requests }
+  let sum = noTally
+  for (const name of sample.routes.keys())
+    if (isUserRoute(name)) sum = addTallies(sum, tallyOf(sample, name))
+  return sum
 }
 
 /** Whether a version had traffic and served almost none of it, so that it is no baseline. */

@@ -19,6 +19,8 @@ export interface Sample {
   readonly routes: ReadonlyMap<string, RouteCounts>
   /** The time during which the routes were counted. */
   readonly durationMs: number
+  /** In a baseline, the time that each route's counts cover, if incidents make those differ. */
+  readonly routeMs?: ReadonlyMap<string, number> | undefined
 }
 
 export const emptySample: Sample = {
@@ -49,6 +51,11 @@ export function readingsOf({ metrics }: Sample, name: string): MetricTotals {
 
 export function requestsOf(route: RouteCounts): number {
   return route.successes + route.failures + route.refusals + route.unanswered - route.late
+}
+
+/** Never zero, so that it can divide. */
+export function routeMsOf({ routeMs, durationMs }: Sample, route: string): number {
+  return Math.max(1, routeMs?.get(route) ?? durationMs)
 }
 
 export function isEmpty({ requests, latency, metrics, routes }: Sample): boolean {

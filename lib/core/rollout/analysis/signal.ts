@@ -51,9 +51,11 @@ export function limitBeside(control: Counts, limit: number, margins: Margins): n
 }
 
 export const refusalSignal = '4xx or empty responses'
+export const newPathSignal = 'errors on paths that never worked'
 
 /** What the table of blame calls the signal of requests that has this name. */
-export function requestSignalKind(name: string): 'latency' | 'refusals' | 'requests' {
+export function requestSignalKind(name: string): 'latency' | 'refusals' | 'new-paths' | 'requests' {
+  if (name === newPathSignal) return 'new-paths'
   if (name === refusalSignal) return 'refusals'
   return name.endsWith(' latency') ? 'latency' : 'requests'
 }

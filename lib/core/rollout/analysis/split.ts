@@ -2,7 +2,7 @@
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis } from './analysis.ts'
 import type { Observation } from './sequential-test.ts'
-import type { Signal } from './signal.ts'
+import { newPathSignal, type Signal } from './signal.ts'
 import { signalsFor } from './signals.ts'
 
 /** The longest time for which both versions serve. */
@@ -24,6 +24,13 @@ export function signalsOf(
   return [...signals, ...current.map((signal) => ({ ...signal, key: `${signal.key}, split` }))]
 }
 
+/** The signal that raised the alarm. */
+export function regressedSignal(analysis: Analysis, settings: AnalysisSettings): Signal | null {
+  const matches = ({ name, route }: Signal): boolean =>
+    name === analysis.signal && route === analysis.route
+  return signalsOf(analysis, settings).find(matches) ?? null
+}
+
 /** A signal over the whole attempt. */
 export function overall(signal: Signal, { method, canary, control }: Analysis): Observation {
   return signal.observe(canary, method === 'split' ? control : undefined)
@@ -38,6 +45,8 @@ export function lacksControl(
   signal: Signal,
   settings: AnalysisSettings
 ): boolean {
+  // A crawler is one client.
+  if (signal.name === newPathSignal) return true
   const isInBaseline = signalsFor(baseline, settings).some(({ key }) => key === signal.key)
   if (method === 'baseline' || !isInBaseline) return false
   // The new version has at most half of the traffic.

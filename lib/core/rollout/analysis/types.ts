@@ -70,7 +70,8 @@ export interface AnalysisView {
   /** An earlier attempt began without the old version's recovery, and none has been seen since. */
   readonly followsOutage?: true
   /**
-   * What regressed: `errors`, `4xx or empty responses`, `unanswered requests`, `p50 latency`,
+   * What regressed: `errors`, `errors on paths that never worked`, `4xx or empty responses`,
+   * `unanswered requests`, `p50 latency`,
    * `p95 latency`, `p99 latency`, `metric NAME`, `error output`, `worker activity`, `verify` or
    * `peer test`; otherwise null.
    */

@@ -1,7 +1,13 @@
 /** Describes a canary analysis for `status` and `why`. */
 import { formatDuration } from '../../base/quantities.ts'
-import type { RouteCounts } from '../../records/measurement.ts'
-import { holdOf, type Analysis, type BlockingFinding, type Verification } from './analysis.ts'
+import { unmatchedRoute, type RouteCounts } from '../../records/measurement.ts'
+import {
+  asksAboutRegression,
+  holdOf,
+  type Analysis,
+  type BlockingFinding,
+  type Verification
+} from './analysis.ts'
 import { comparesRequests } from './coverage.ts'
 import { peerSignal } from './declared/checks.ts'
 import { declaredGaps, declaredNotes } from './declared/text.ts'
@@ -11,8 +17,9 @@ import { quantileMs } from './histogram.ts'
 import { activitySignal, describeIdle, isIdlenessUndecided } from './idle-workers.ts'
 import { referenceOf } from './measuring.ts'
 import { figure } from './resources.ts'
-import { isUserRoute, sumRoutes, userOutcomes, wasBroken } from './routes.ts'
+import { isUserRoute, sumRoutes, tallyOf, userOutcomes, wasBroken } from './routes.ts'
 import { emptyRoute, requestsOf, type Sample } from './sample.ts'
+import { newPathSignal } from './signal.ts'
 import { minRequests } from '../plan/analysis-settings.ts'
 import type { AnalysisState, AnalysisView, VersionRates } from './types.ts'
 import { describeVerification, verifySignal } from './verification.ts'
@@ -25,7 +32,10 @@ export function analysisView(
   analysis: Analysis,
   unmeasured: string | null = null
 ): AnalysisView {
-  const { state, method, attempt, signal, route, verification, declared, decidedBy } = analysis
+  const { method, attempt, signal, route, verification, declared, decidedBy } = analysis
+  // Readers take `regressed` for a node that rolls back, or cannot.
+  const isAsking = asksAboutRegression(analysis)
+  const state = isAsking ? 'measuring' : analysis.state
   const failed = signal === verifySignal ? verification : null
   const hold = holdOf(analysis)
   const before = ratesOf(referenceOf(analysis))
@@ -36,8 +46,11 @@ export function analysisView(
     `${sentences.regression}${name}${route === null ? '' : ` on ${where}`}${figures}`
   const gaps = signal === null ? declaredGaps(declared).join(', ') : ''
   const cause = state === 'not-measured' ? gaps || (unmeasured ?? lackOfData(analysis)) : null
+  const summary = failed
+    ? verifyText(analysis, failed)
+    : stateText(analysis, regression(route ?? ''), cause)
   const text = [
-    failed ? verifyText(analysis, failed) : stateText(analysis, regression(route ?? ''), cause),
+    isAsking ? `blocks the rollout${route === null ? '' : ` because of ${route}`}` : summary,
     ...(signal === null && verification ? [verifyNotes[verification.result]] : []),
     ...(signal === null ? declaredNotes(declared) : []),
     ...(gaps === '' || gaps === cause ? [] : [gaps]),
@@ -115,6 +128,7 @@ function verifyText({ state, attempt, confirmations }: Analysis, failed: Verific
 function passedText(analysis: Analysis): string {
   const { resources, outputs, activity } = analysis
   if (holdOf(analysis) !== null) return 'blocks the rollout'
+  if (analysis.decidedBy === 'accepted' && analysis.watchMs === 0) return 'accepted by the signers'
   if (activity !== null && isIdlenessUndecided(activity)) return 'checking that workers take jobs'
   const isRising = resources?.isRising === true || outputs.some(({ rises }) => rises > 0)
   return isRising ? 'CPU time or error output has risen: checking again' : 'passed'
@@ -147,7 +161,15 @@ function findingOf(analysis: Analysis): string {
   if (signal === '4xx or empty responses') parts = shares('refusals')
   else if (signal === 'unanswered requests') parts = shares('unanswered')
   else if (signal === 'errors' && route !== null) parts = shares('failures')
-  else if (signal?.startsWith('metric ') === true) {
+  else if (signal === newPathSignal) {
+    const tallies = [referenceOf(analysis), analysis.canary].map((one) =>
+      tallyOf(one, unmatchedRoute)
+    )
+    parts = change(
+      tallies.map(({ failed, requests }) => (100 * failed) / requests),
+      '% of all requests'
+    )
+  } else if (signal?.startsWith('metric ') === true) {
     const name = signal.slice('metric '.length)
     const means = [referenceOf(analysis), analysis.canary].map(
       (one) => ratesOf(one).metrics[name] ?? null

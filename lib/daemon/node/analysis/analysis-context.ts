@@ -59,6 +59,7 @@ export function analysisContext(attempt: Attempt, sources: Sources): AnalysisCon
     widenAgeMs: sources.nowMs - Math.max(...widens.map(({ head }) => head.issuedMs)),
     failsOnOldNodes: attempt.analysis.state === 'regressed' && failsOnOldNodes(attempt, sources),
     accepted: kinds.flatMap((kind) => signalsOfKind[kind]),
+    isAnswered: isAnswered(attempt, sources),
     isHotfix: rules?.provesFirstNode === true,
     isRollback: known !== null && isRollbackRelease(sources.trustState, known),
     hasReleaseCommand: policy !== undefined && runsReleaseCommand(policy)
@@ -75,20 +76,22 @@ function controlsOf({ release }: Attempt, { trustState }: Sources): readonly Con
   return trustState.controls.map(({ body }) => body).filter((body) => equal(body.release, id))
 }
 
-/** A `widen` from before any question only speeds the rollout up. */
 function acceptedByWiden(attempt: Attempt, sources: Sources): readonly FindingKind[] {
-  const { question } = attempt.analysis
-  const controls = controlsOf(attempt, sources)
-  if (controls.some(acceptsErrorOutput))
+  if (controlsOf(attempt, sources).some(acceptsErrorOutput))
     return ['idle-worker', 'error-output', 'dropped-connections']
+  return isAnswered(attempt, sources) ? ['idle-worker', 'failure-words'] : []
+}
+
+/** A `widen` from before any question only speeds the rollout up. */
+function isAnswered(attempt: Attempt, sources: Sources): boolean {
+  const { question } = attempt.analysis
   // A publisher that is older, or has not heard the question, does not mark its answer.
   const askedMs = question === null ? Infinity : sources.nowMs - question.ageMs
-  const isAnswered = controls.some(
+  return controlsOf(attempt, sources).some(
     (body) =>
       body.action === 'widen' &&
       (acceptsGuesses(body) || body.head.issuedMs >= askedMs - toleranceMs)
   )
-  return isAnswered ? ['idle-worker', 'failure-words'] : []
 }
 
 function failsOnOldNodes({ previous }: Attempt, { members }: Sources): boolean {

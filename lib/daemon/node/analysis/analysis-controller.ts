@@ -12,7 +12,12 @@ import { describeRise } from '../../../core/problems/rise-details.ts'
 import { hasVerify, workChecksOf } from '../../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
-import { holdOf, isUndecided, usesSplit } from '../../../core/rollout/analysis/analysis.ts'
+import {
+  asksAboutRegression,
+  holdOf,
+  isUndecided,
+  usesSplit
+} from '../../../core/rollout/analysis/analysis.ts'
 import {
   awaitsOldVersion,
   retriesDuringOutage,
@@ -30,12 +35,7 @@ import {
   type Installation
 } from '../../../core/rollout/analysis/driver.ts'
 import { isCheckingWorkers, isRising } from '../../../core/rollout/analysis/early-result.ts'
-import {
-  blameSignalOf,
-  lastingAction,
-  type AnalysisContext
-} from '../../../core/rollout/analysis/finding.ts'
-import { hasKeptBaseline, keepBaseline } from '../../../core/rollout/analysis/kept-baseline.ts'
+import { goesBack, type AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
 import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
 import { maxSplitMs } from '../../../core/rollout/analysis/split.ts'
 import {
@@ -68,8 +68,8 @@ import {
   withComparison
 } from './analysis-facts.ts'
 import { AnalysisStore } from './analysis-store.ts'
-import { findBegunRelease, missedStartMs } from './begun-release.ts'
 import { recordFinding } from './finding-record.ts'
+import { followBaselines } from './kept-baselines.ts'
 import { TrafficSampler } from './traffic-sampler.ts'
 import { TrialAnalyser } from './trial-analyser.ts'
 import { VerifyRunner } from './verify-runner.ts'
@@ -214,7 +214,8 @@ export class AnalysisController {
     const { attempt } = this.#store.canary
     const { pointer, op } = this.#deps.executor.state
     if (attempt === null || attempt.release !== pointer?.release || op?.state === 'back') return []
-    return ['regressed', 'failed'].includes(attempt.analysis.state) ? ['HEALTH_FAILED'] : []
+    const isAlarm = ['regressed', 'failed'].includes(attempt.analysis.state)
+    return isAlarm && !asksAboutRegression(attempt.analysis) ? ['HEALTH_FAILED'] : []
   }
 
   get facts(): Pick<NodeFacts, 'analysis' | 'hasBaseline' | 'outOfStepFor'> {
@@ -256,7 +257,7 @@ export class AnalysisController {
     const { executor } = this.#deps
     if (!this.#isOpen || executor.state.op?.state === 'back') return
     await this.#updateBaseline()
-    await this.#keepBaseline()
+    await followBaselines(this.#store, this.#deps, () => this.#readUnlessJudging())
     await this.#followInstallation()
     const left = this.releaseToRetry
     if (left !== null && isRejected(executor.state, left)) await this.#update(null)
@@ -266,9 +267,7 @@ export class AnalysisController {
     if (attempt?.analysis.state !== 'regressed') return
     const { release } = attempt
     if (executor.state.pointer?.release !== release) return
-    const context = this.#context(attempt, await this.#canRollBack())
-    const action = lastingAction(blameSignalOf(attempt.analysis), context)
-    if (action === 'test-previous')
+    if (goesBack(attempt.analysis, this.#context(attempt, await this.#canRollBack())))
       await executor.step({ tag: 'analysis', release, action: 'roll-back' })
   }
 
@@ -318,7 +317,8 @@ export class AnalysisController {
   /** Whether a release is being compared with its predecessor. */
   get isJudging(): boolean {
     const { attempt } = this.#store.canary
-    return attempt !== null && attempt.previous !== '' && isUndecided(attempt.analysis)
+    if (attempt === null || attempt.previous === '') return false
+    return isUndecided(attempt.analysis) && !asksAboutRegression(attempt.analysis)
   }
 
   /**
@@ -368,21 +368,8 @@ export class AnalysisController {
     if (isNew && this.#sampler.workers !== undefined) this.#armTimer()
   }
 
-  async #keepBaseline(): Promise<void> {
-    const { executor, services, options, ports } = this.#deps
-    const { authority, pool } = services
-    const { state, persisted } = executor
-    const previous = state.pointer?.release
-    const sources = { trustState: authority.trustState, pool, persisted, nodeKey: options.pair.key }
-    const begun = previous === undefined ? null : findBegunRelease(previous, sources)
-    if (previous === undefined || begun === null) return
-    const versions = { release: begun.release, previous }
-    if (hasKeptBaseline(this.#store.canary, versions)) return
-    // The news of another canary may be late, so only the node's own start includes the last window.
-    if (begun.isHere && !this.isJudging && this.#sampler.ageMs >= SECOND) await this.#sampler.read()
-    const beganMs = missedStartMs(begun.release, sources, ports.clock.wallMs())
-    this.#store.canary = keepBaseline(this.#store.canary, versions, beganMs)
-    await this.#store.save()
+  async #readUnlessJudging(): Promise<void> {
+    if (!this.isJudging && this.#sampler.ageMs >= SECOND) await this.#sampler.read()
   }
 
   /** A regression never justifies losing writes, even if the release sets `lossOk`. */
@@ -498,8 +485,8 @@ export class AnalysisController {
         : observeTraffic(attempt, { ...window, context, ...this.#peers?.takeWindow() }, settings)
       // After a regression the rollback ends the split, without sending more traffic to the
       // release.
-      if (window.isSplit && !usesSplit(next.analysis) && next.analysis.state !== 'regressed')
-        await this.#traffic.split(null)
+      const isLeaving = next.analysis.state === 'regressed' && next.analysis.question === null
+      if (window.isSplit && !usesSplit(next.analysis) && !isLeaving) await this.#traffic.split(null)
       await this.#update(next)
       this.#peers?.follow(next)
       await this.#store.save(isUndecided(next.analysis) ? 10 * SECOND : idleSaveMs)

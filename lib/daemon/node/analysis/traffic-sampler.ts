@@ -148,7 +148,7 @@ export class TrafficSampler {
   #watchErrors(sample: Sample, span: Span): void {
     const before = this.errors
     this.errors = watchErrors(before, sample, span)
-    this.riseDetails = followRise(this.riseDetails, { before, after: this.errors }, sample, span)
+    this.riseDetails = followRise(this.riseDetails, { before, after: this.errors }, span)
   }
 
   #checkRecovery(apps: readonly AppMeasurement[]): void {

@@ -9,7 +9,8 @@ import {
   type Canary,
   type Installation
 } from '../../../core/rollout/analysis/driver.ts'
-import type { AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
+import { goesBack, type AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
+import { keepBaseline, withProof } from '../../../core/rollout/analysis/kept-baseline.ts'
 import { readingsOf, type Sample } from '../../../core/rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 
@@ -35,6 +36,7 @@ interface CanaryInput extends Pick<Installation, 'precedent'> {
   readonly windows: readonly { release: string; atMs: number; sample: Sample }[]
   readonly settingsOf: (release: string) => AnalysisSettings | null
   readonly canRollBack: (attempt: Attempt) => boolean
+  readonly isCompleted: (release: string) => boolean
   /** Whether the release's rollout is complete, or widened to all. */
   readonly isWidened: (release: string) => boolean
 }
@@ -45,13 +47,14 @@ export function advanceCanary(before: Canary, input: CanaryInput): Canary {
   for (const { release, sample, atMs } of input.windows) {
     canary = recordWindow(canary, { durationMs: 0, samples: new Map([[release, sample]]) }, atMs)
   }
+  canary = followProof(canary, input)
   let attempt = followInstallation(canary, installationOf(input))
   const settings = attempt && input.settingsOf(attempt.release)
   if (attempt !== null && settings !== null) {
     attempt = withoutSplit(attempt, settings)
     const context = contextOf(attempt, input)
     for (const { release, sample, atMs } of input.windows) {
-      if (attempt.analysis.state === 'regressed' && context.canRollBack) break
+      if (goesBack(attempt.analysis, context)) break
       if (release !== observedRelease(attempt) || atMs < attempt.id) continue
       const samples = new Map([[release, sample]])
       attempt = observeTraffic(
@@ -62,6 +65,14 @@ export function advanceCanary(before: Canary, input: CanaryInput): Canary {
     }
   }
   return attempt === canary.attempt ? canary : { ...canary, attempt }
+}
+
+/** Keeps the readings of the last proven version, in case the running one is replaced before it is proven. */
+function followProof(canary: Canary, { versions, isCompleted }: CanaryInput): Canary {
+  const { running: release, previous, sinceMs, isRollback } = versions
+  const isUpgrade = sinceMs !== null && !isRollback && canary.history.length > 0
+  const kept = isUpgrade ? keepBaseline(canary, { release, previous }) : canary
+  return withProof(kept, release, isCompleted)
 }
 
 /**

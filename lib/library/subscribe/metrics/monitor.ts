@@ -6,8 +6,8 @@ import { planRules } from '../../../core/evidence/modes.ts'
 import type { PoolView } from '../../../core/evidence/pool-view.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
 import * as json from '../../../core/records/json-format.ts'
-import { isUndecided } from '../../../core/rollout/analysis/analysis.ts'
-import { baselineOf, samplesOf } from '../../../core/rollout/analysis/baseline.ts'
+import { asksAboutRegression, isUndecided } from '../../../core/rollout/analysis/analysis.ts'
+import { baselineOf, samplesOf, type History } from '../../../core/rollout/analysis/baseline.ts'
 import { compareRuns, type Comparison } from '../../../core/rollout/analysis/compare-runs.ts'
 import { emptyCanary, type Canary } from '../../../core/rollout/analysis/driver.ts'
 import { canaryFormat } from '../../../core/rollout/analysis/format.ts'
@@ -102,7 +102,8 @@ export class MetricMonitor {
   }
 
   get isObserving(): boolean {
-    return this.#canary.attempt !== null && isUndecided(this.#canary.attempt.analysis)
+    const analysis = this.#canary.attempt?.analysis
+    return analysis !== undefined && isUndecided(analysis) && !asksAboutRegression(analysis)
   }
 
   get hasReadings(): boolean {
@@ -144,13 +145,15 @@ export class MetricMonitor {
     this.#versions = versions
     const endsMs = windows.map(({ atMs }) => atMs)
     this.#windowEndsMs = [...this.#windowEndsMs, ...endsMs].slice(-pacedWindows)
+    const fleet = { trustState, pool, nowMs: windows.at(-1)?.atMs ?? 0 }
     this.#canary = advanceCanary(this.#canary, {
       versions,
       windows,
       settingsOf: (id) => (comparesAcrossRuns(trustState, id) ? null : settingsOf(trustState, id)),
       precedent: (id) => precedentOf(pool, toHex(fromZ32(id))),
       canRollBack: (attempt) => canRollBack(trustState, attempt),
-      isWidened: (id) => isWidened({ trustState, pool, nowMs: windows.at(-1)?.atMs ?? 0 }, id)
+      isCompleted: (id) => isCompleted(fleet, id),
+      isWidened: (id) => isCompleted(fleet, id) || widenedToAllMs(trustState, fromZ32(id)) > 0
     })
     for (const { release, atMs, readings } of windows) {
       this.#hasNewReadings = true
@@ -186,16 +189,17 @@ export class MetricMonitor {
 
   /** Null also if the program cannot go back. Its reports then stop the rollout by themselves. */
   verdict(trustState: TrustState, nowMs: number): MetricVerdict | null {
-    const { attempt, history } = this.#canary
+    const { attempt } = this.#canary
     const { running, previous, sinceMs } = this.#versions
     const comparison = this.#compare(trustState, nowMs)
     if (comparison?.result === 'regressed') {
       if (!canRollBack(trustState, { release: running, previous })) return null
+      const { history, previous: old } = this.#compared
       const total = (id: string): Sample => samplesOf(history, id).reduce(addSamples, emptySample)
-      const message = describeRegression(comparison.signal, total(previous), total(running))
+      const message = describeRegression(comparison.signal, total(old), total(running))
       return { release: running, failures: [`regression ${sinceMs}`], message }
     }
-    if (attempt === null) return null
+    if (attempt === null || asksAboutRegression(attempt.analysis)) return null
     const { release, id, analysis } = attempt
     if (analysis.state !== 'regressed' && analysis.state !== 'failed') return null
     if (release === running && !canRollBack(trustState, attempt)) return null
@@ -207,11 +211,21 @@ export class MetricMonitor {
 
   /** Compares the running version with the one before, if its plan is intermittent and it is new. */
   #compare(trustState: TrustState, nowMs: number): Comparison | null {
-    const { running: release, previous, sinceMs } = this.#versions
+    const { running: release, sinceMs } = this.#versions
     if (sinceMs === null || !comparesAcrossRuns(trustState, release)) return null
     const settings = settingsOf(trustState, release)
     if (settings === null || nowMs > sinceMs + comparedMs) return notCompared
-    return compareRuns(this.#canary.history, { release, previous }, settings)
+    const { history, previous } = this.#compared
+    return compareRuns(history, { release, previous }, settings)
+  }
+
+  /** The last proven version that has readings, and a history with those and the running version's. */
+  get #compared(): { readonly history: History; readonly previous: string } {
+    const { history, proven } = this.#canary
+    const { running, previous } = this.#versions
+    if (proven === undefined || proven.history.length === 0) return { history, previous }
+    const own = history.filter(({ release }) => release === running)
+    return { history: [...proven.history, ...own], previous: proven.previous }
   }
 
   /** Adds the measurements to a decision's facts. */
@@ -233,7 +247,9 @@ export class MetricMonitor {
     const settings = attempt && settingsOf(trustState, attempt.release)
     if (attempt === null || settings === null) return measured
     const release = fromZ32(attempt.release)
-    const { state } = attempt.analysis
+    const { state, question } = attempt.analysis
+    if (question !== null)
+      return { ...measured, analysis: { release, state: 'not-measured', hold: question.text } }
     // An app that rarely runs must not hold the rollout. Its analysis continues regardless.
     const isOverdue =
       state === 'measuring' &&
@@ -260,14 +276,13 @@ export class MetricMonitor {
   }
 }
 
-function isWidened(fleet: FleetKnowledge, release: string): boolean {
-  const known = findHeldRelease(fleet.trustState, fromZ32(release))
+function isCompleted(fleet: FleetKnowledge, release: string): boolean {
+  const known = release === bundledKey ? null : findHeldRelease(fleet.trustState, fromZ32(release))
   if (known === null) return false
   const facts = channelReleases(fleet.trustState, known.body.channel).find(
     ({ hex }) => hex === toHex(known.id)
   )
-  const isCompleted = facts !== undefined && outcomeOf('known', fleet, facts) === 'completed'
-  return isCompleted || widenedToAllMs(fleet.trustState, known.id) > 0
+  return facts !== undefined && outcomeOf('known', fleet, facts) === 'completed'
 }
 
 function canRollBack(

@@ -98,6 +98,8 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ signal: 'requests', hasReleaseCommand: false }, 'both-measure-worse'],
     [{ signal: 'requests', hasHadTurn: false }, 'both-measure-worse']
   ],
+  'incident-before-release': [[{ predatesRelease: false }, 'both-measure-worse']],
+  'old-version-no-better': [[{ signal: 'requests', isOldVersionNoBetter: false }, 'regression']],
   'readings-changed': [[{ signal: 'metric', isDeclared: false }, 'attempt-after-outage']],
   'change-after-widening': [
     [{ signal: 'verify' }, 'attempt-after-outage'],

@@ -49,21 +49,26 @@ const permitted: Readonly<Record<string, string>> = {
     second-attempt empty-queue migration-or-outage both-measure-worse readings-changed
     change-before-release change-after-widening verify-never-passed never-attributed
     attempt-after-outage symptom-ended follower-readings old-worker-running finding-in-rollback
-    resource-use guess-in-hotfix guess output-without-rollback lasting-without-rollback
-    regression`,
+    resource-use guess-in-hotfix guess output-without-rollback lasting-without-rollback regression
+    old-bug incident-before-release old-version-no-better new-paths-returned
+    new-paths-without-rollback`,
   'lost-with-rollback': `variables-regressed variables-stopped-jobs regression-returned
     second-attempt empty-queue migration-or-outage both-measure-worse readings-changed
-    change-before-release change-after-widening never-attributed attempt-after-outage
-    symptom-ended old-worker-running finding-in-rollback guess-in-hotfix guess
-    output-without-rollback lasting-without-rollback regression`,
+    change-before-release change-after-widening never-attributed attempt-after-outage symptom-ended
+    old-worker-running finding-in-rollback guess-in-hotfix guess output-without-rollback
+    lasting-without-rollback regression old-bug old-version-no-better new-paths-returned
+    new-paths-without-rollback`,
   'variables-regressed': `second-attempt readings-changed change-before-release
     change-after-widening verify-never-passed never-attributed attempt-after-outage
     old-worker-running finding-in-rollback guess-in-hotfix output-without-rollback
-    lasting-without-rollback regression`,
+    lasting-without-rollback regression old-version-no-better`,
   'variables-stopped-jobs': `regression-returned second-attempt symptom-ended old-worker-running
     guess-in-hotfix guess`,
   'regression-returned': 'second-attempt old-worker-running resource-use guess-in-hotfix',
   'second-attempt': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
+  'old-bug': 'migration-or-outage both-measure-worse attempt-after-outage',
+  'incident-before-release': `migration-or-outage both-measure-worse never-attributed
+    attempt-after-outage`,
   'empty-queue': `migration-or-outage both-measure-worse readings-changed change-before-release
     change-after-widening never-attributed attempt-after-outage symptom-ended old-worker-running
     guess-in-hotfix guess`,
@@ -80,12 +85,17 @@ const permitted: Readonly<Record<string, string>> = {
     guess-in-hotfix guess`,
   'attempt-after-outage': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
   'symptom-ended': `old-worker-running finding-in-rollback resource-use guess-in-hotfix
-    output-without-rollback regression`,
-  'follower-readings': 'finding-in-rollback regression',
+    output-without-rollback regression old-version-no-better new-paths-without-rollback`,
+  'follower-readings': 'finding-in-rollback regression old-version-no-better',
   'old-worker-running': `finding-in-rollback guess-in-hotfix guess output-without-rollback
-    lasting-without-rollback regression`,
+    lasting-without-rollback regression old-version-no-better`,
   'finding-in-rollback': `resource-use guess-in-hotfix guess output-without-rollback
-    lasting-without-rollback regression`,
+    lasting-without-rollback regression old-version-no-better new-paths-returned
+    new-paths-without-rollback`,
+  'old-version-no-better': `new-paths-returned new-paths-without-rollback resource-use
+    guess-in-hotfix guess output-without-rollback lasting-without-rollback regression`,
+  'new-paths-returned': 'regression',
+  'new-paths-without-rollback': 'lasting-without-rollback',
   'resource-use': `guess-in-hotfix guess output-without-rollback lasting-without-rollback
     regression`,
   'guess-in-hotfix': 'guess output-without-rollback lasting-without-rollback regression',

@@ -36,7 +36,7 @@ class Watched {
       const span = { release, fromMs: this.#nowMs, toMs: this.#nowMs + windowMs }
       const before = this.watch
       this.watch = watchErrors(before, sample, span)
-      this.details = followRise(this.details, { before, after: this.watch }, sample, span)
+      this.details = followRise(this.details, { before, after: this.watch }, span)
       this.details = followRecovery(this.details, sample)
     }
     return this

@@ -6,6 +6,7 @@ import { buildFleetReport } from '../../../../lib/daemon/status/publish-status.t
 import { readLastRegressions } from '../../../../lib/daemon/node/analysis/last-regression.ts'
 import type { RouteCounts, TrafficPort } from '../../../../lib/core/records/measurement.ts'
 import { addRouteCounts, emptyRoute } from '../../../../lib/core/rollout/analysis/sample.ts'
+import { acceptedGuesses } from '../../../../lib/core/records/authority/control.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { route, scale } from '../../../support/core/analysis.ts'
@@ -13,19 +14,26 @@ import { NodeHarness } from '../../../support/daemon/node-harness.ts'
 import {
   foundNetwork,
   idOfStatement,
+  makeControl,
   makeRelease,
+  signControl,
   signRelease
 } from '../../../support/core/statements.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({}, { nodes: 1 })
-const release = (seq: number) => signRelease(network.id, makeRelease(network.id, { seq, policy }))
+const release = (seq: number, fields = {}) =>
+  signRelease(network.id, makeRelease(network.id, { seq, policy, ...fields }))
 const [first, second] = [release(1), release(2)]
 const [oldId, newId] = [first, second].map((statement) => toZ32(idOfStatement(statement)))
 const options = { timeout: 120_000 }
 
 /** What a version does each second. */
-type App = (isNew: boolean, ageMs: number) => { counts: RouteCounts; memoryBytes?: number }
+type App = (
+  isNew: boolean,
+  ageMs: number,
+  running: string
+) => { counts: RouteCounts; memoryBytes?: number }
 
 async function upgradeNode(t: TestContext, app: App) {
   let harness: NodeHarness | null = null
@@ -39,7 +47,11 @@ async function upgradeNode(t: TestContext, app: App) {
       if (running !== process.release) {
         process = { release: running, startedMs: nowMs, readMs: nowMs, totals: emptyRoute }
       }
-      const { counts, memoryBytes = 1e8 } = app(running === newId, nowMs - process.startedMs)
+      const { counts, memoryBytes = 1e8 } = app(
+        running === newId,
+        nowMs - process.startedMs,
+        running
+      )
       const served = scale(counts, Math.floor((nowMs - process.readMs) / 1_000))
       process = { ...process, readMs: nowMs, totals: addRouteCounts(process.totals, served) }
       const identity = { slot: 'a', release: running, series: String(process.startedMs) } as const
@@ -61,6 +73,7 @@ async function upgradeNode(t: TestContext, app: App) {
     regression: async () =>
       (await readLastRegressions(current.disk, current.deployer.home.path))[0] ?? null,
     run: async (ms: number) => await current.run(ms),
+    deliver: async (statement: typeof first) => await current.deliver(statement),
     publishFix: async () => {
       await current.node.hold()
       await current.deliver(release(3))
@@ -147,3 +160,37 @@ test('a node reports its finding until it has installed the fix', options, async
   const text = 'memory rose from 100.0 MB to 400.0 MB'
   t.alike((await node.report()).faults?.finding, { state: 'hold', text })
 })
+
+test(
+  'a partial fix of an unproven release stays, until the signers accept it',
+  options,
+  async (t) => {
+    const fix = release(3, { supersedes: idOfStatement(second) })
+    const fixId = toZ32(idOfStatement(fix))
+    const failing = { [oldId!]: 0, [newId!]: 4, [fixId]: 2 }
+    const node = await upgradeNode(t, (_isNew, _ageMs, running) => ({
+      counts: route(10 - failing[running]!, 40, { failures: failing[running]! })
+    }))
+    for (let i = 0; i < 60 && (await node.status()).analysis === undefined; i++)
+      await node.run(MINUTE / 2)
+    await node.run(MINUTE)
+    await node.deliver(fix)
+    await node.run(20 * MINUTE)
+    await node.restart()
+    await node.run(40 * MINUTE)
+    const { analysis, running, faults, rollout } = await node.status()
+    t.alike([running?.release, analysis?.decidedBy], [fixId, 'old-version-no-better'])
+    t.is(analysis?.old.errorRate, 0, 'it is compared with the first release')
+    t.is(faults?.finding?.state, 'question')
+    t.ok(faults?.finding?.text.endsWith('but the previous version failed more requests'))
+    t.not(rollout?.phase, 'completed')
+    const widen = { action: 'widen', stage: 1, ext: [acceptedGuesses] } as const
+    await node.deliver(signControl(network.id, makeControl(network.id, idOfStatement(fix), widen)))
+    await node.run(5 * MINUTE)
+    const after = await node.status()
+    t.alike(
+      [after.running?.release, after.analysis?.state, after.faults?.finding],
+      [fixId, 'passed', undefined]
+    )
+  }
+)

@@ -2,6 +2,7 @@
 import test from 'brittle'
 import { MINUTE } from '../../../../../lib/core/base/units.ts'
 import { analysisRows } from '../../../../../lib/core/blame/analysis-rows.ts'
+import { unmatchedRoute } from '../../../../../lib/core/records/measurement.ts'
 import { isUndecided } from '../../../../../lib/core/rollout/analysis/analysis.ts'
 import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribution.ts'
 import {
@@ -60,12 +61,38 @@ function stateAfter(...args: Parameters<typeof after>): string {
   return hold ? 'blocked' : state
 }
 
-/** The result of the second attempt, if both versions have failed requests for an hour. */
+/** The result of the second attempt, if both versions have been slow for an hour. */
 function afterLastingChange(isEarlier: boolean, context: Partial<AnalysisContext> = {}): string {
+  const slow: Behaviour = { routes: { 'GET /': route(100, 400) } }
   const node = Object.assign(new AnalysedNode({ isPaced: true }), { context })
-  node.serve(site(0), 20 * MINUTE, false).serve(site(isEarlier ? 30 : 0), MINUTE, false)
-  node.begin().upgrade().serve(site(30)).rollBack().serve(site(30)).serve(site(30))
-  return node.analysis.state === 'retrying' ? node.upgrade().serve(site(30)).analysis.state : ''
+  node.serve(site(0), 20 * MINUTE, false).serve(isEarlier ? slow : site(0), MINUTE, false)
+  node.begin().upgrade().serve(slow).rollBack().serve(slow).serve(slow)
+  return node.analysis.state === 'retrying' ? node.upgrade().serve(slow).analysis.state : ''
+}
+
+/** A tenth of the requests fail on a path that has never worked. */
+const crawled: Behaviour = {
+  routes: { 'GET /': route(90), [unmatchedRoute]: route(0, 0, { failures: 10 }) }
+}
+
+/** An incident fails `before` in a hundred requests just before the release, and then `failures`. */
+function inIncident(before: number, failures: number): AnalysedNode {
+  const node = new AnalysedNode({ isPaced: true }).serve(site(0), 20 * MINUTE, false)
+  return node.serve(site(before), MINUTE, false).begin().upgrade().serve(site(failures))
+}
+
+const shop = (cart: number, pay: number): Behaviour => ({
+  routes: {
+    'GET /cart': route(80 - cart, 40, { failures: cart }),
+    'POST /pay': route(20 - pay, 40, { failures: pay })
+  }
+})
+
+/** The release repairs the page that fails in an incident, and breaks a smaller one. */
+function partialFix(): string {
+  const node = new AnalysedNode({ isPaced: true }).serve(shop(0, 0), 4 * MINUTE, false)
+  const { state, hold } = node.serve(shop(80, 0), MINUTE).upgrade().serve(shop(0, 20)).view
+  return hold ? 'blocked' : state
 }
 
 const outage = [failing, failing, busy]
@@ -130,6 +157,14 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
     () => stateAfter([busy, failing, failing, failing], { hasReleaseCommand: true })
   ],
   'finding-in-rollback': ['blocked', () => stateAfter([busy, failing], { isRollback: true })],
+  'old-bug': ['retrying', () => stateAfter([site(0), crawled, crawled])],
+  'incident-before-release': [
+    'retrying',
+    () => inIncident(20, 100).rollBack().serve(site(100)).analysis.state
+  ],
+  'old-version-no-better': ['blocked', partialFix],
+  'new-paths-returned': ['blocked', () => stateAfter([site(0), crawled, site(0), crawled])],
+  'new-paths-without-rollback': ['blocked', () => stateAfter([site(0), crawled], noRollback)],
   'both-measure-worse': ['outage', () => stateAfter([busy, failing, failing])],
   'change-before-release': ['passed', () => afterLastingChange(true)],
   'change-after-widening': ['passed', () => afterLastingChange(false, { isWidened: true })],

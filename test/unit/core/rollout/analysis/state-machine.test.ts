@@ -8,6 +8,7 @@ import {
   recordBlock,
   recordSample,
   samplesOf,
+  surveyOf,
   type History
 } from '../../../../../lib/core/rollout/analysis/baseline.ts'
 import type { Analysis } from '../../../../../lib/core/rollout/analysis/analysis.ts'
@@ -209,25 +210,33 @@ test('the baseline is bounded and omits one incident', (t) => {
   t.alike(baselineOf(history, 'old'), http(2_800, 28))
 })
 
-const baselineAfter = (blocks: Sample[]) =>
-  baselineOf(
+const surveyAfter = (blocks: Sample[]) =>
+  surveyOf(
     blocks.map((sample, i) => ({ release: 'old', fromMs: i * blockMs, sample })),
     'old'
   )
 
-test('the baseline omits an outage of any length, unless nothing else is known', (t) => {
+test('an outage of any length is not usual, and is the baseline only while it lasts', (t) => {
   for (let length = 1; length < 30; length++) {
     for (let from = 0; from + length <= 30; from++) {
       const blocks = Array<Sample>(30)
         .fill(normal)
         .fill(http(100, 100), from, from + length)
-      if (baselineAfter(blocks).errors !== 30 - length) t.fail(`${length} blocks from ${from}`)
+      const { usual, present } = surveyAfter(blocks)
+      const expected = [30 - length, from + length === 30 ? 100 * length : 30 - length]
+      if (!isDeepStrictEqual([usual.errors, present.errors], expected))
+        t.fail(`${length} blocks from ${from}`)
     }
   }
-  t.is(baselineAfter([http(10, 0), http(100, 100), http(100, 100)]).errors, 200, 'too few others')
-  t.is(baselineAfter([normal, http(100, 30), http(100, 30)]).errors, 61, 'a usual share of errors')
-  const lull = [http(1_200, 120), http(1_200, 120), http(600, 0)]
-  t.is(baselineAfter(lull).errors, 240, 'a lull in the usual errors')
+  t.is(
+    surveyAfter([http(10, 0), http(100, 100), http(100, 100)]).usual.errors,
+    200,
+    'too few others'
+  )
+  const { usual, present } = surveyAfter([normal, http(100, 30), http(100, 30)])
+  t.alike([usual.errors, present.errors], [1, 60], 'a mild incident that goes on')
+  const ended = [http(1_200, 120), http(1_200, 120), http(600, 0)]
+  t.is(surveyAfter(ended).present.errors, 0, 'one that filled most of the history')
   const windows = [http(100, 0), http(100, 100), http(100, 0), http(100, 0)]
   const young = windows.reduce<History>((all, one, i) => recordSample(all, 'old', one, i), [])
   t.alike(baselineOf(young, 'old'), http(300, 0), 'an outage within the first two minutes')
@@ -243,7 +252,7 @@ test('an outage that comes and goes is one incident, whenever it begins', (t) =>
       (all, one, i) => recordSample(all, 'old', one, i * windowMs),
       []
     )
-    return baselineOf(history, 'old').errors
+    return surveyOf(history, 'old').usual.errors
   }
   for (const length of [8, 20, 40]) {
     const starts = Array.from({ length: 70 }, (_, from) => from)
@@ -287,11 +296,11 @@ test('errors that go on after an early outage stay in the baseline', (t) => {
 })
 
 function baselineShare(history: History): number {
-  const { errors, requests } = baselineOf(history, 'old')
+  const { errors, requests } = surveyOf(history, 'old').usual
   return (errors + 2) / (requests + 200)
 }
 
-test('parts change no block, survive a restart, and never raise the errors of the baseline', (t) => {
+test('parts change no block, survive a restart, and keep every outage out of the usual', (t) => {
   const format = canaryFormat({ attempt: 'record', id: 'handovers' })
   const wrong = Array.from({ length: 100 }, (_, seed) => seed).filter((seed) => {
     const random = new SeededRandom(seed)
@@ -310,15 +319,15 @@ test('parts change no block, survive a restart, and never raise the errors of th
     const restored = json.parseOr(format, stored, () => emptyCanary).history
     return (
       !isDeepStrictEqual(samplesOf(history, 'old'), samplesOf(plain, 'old')) ||
-      baselineShare(history) > baselineShare(plain) ||
+      baselineShare(history) > (errors.some((count) => count < 300) ? 0.03 : 1) ||
       baselineShare(restored) !== baselineShare(history)
     )
   })
   t.alike(wrong, [])
 })
 
-test('outages that recur stay in the baseline', (t) => {
-  for (const length of [13, 17, 40, 100]) {
+test('outages that keep recurring stay in the baseline', (t) => {
+  for (const length of [13, 19, 23, 40, 100]) {
     const errors = Array.from({ length }, (_, i) => (i >= 5 && (i - 5) % 6 < 2 ? 300 : 0))
     const baseline = baselineOf(windowsOf(errors), 'old')
     t.ok(baseline.errors > 0.15 * baseline.requests, `${length} windows`)

@@ -1,0 +1,105 @@
+/** Compares a release with the version that it has replaced, if that was in an incident or unproven. */
+import { HOUR } from '../../base/units.ts'
+import { unmatchedRoute } from '../../records/measurement.ts'
+import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
+import type { Analysis, ReplacedVersion } from './analysis.ts'
+import { latestOf, partsOf, samplesOf, type History } from './baseline.ts'
+import { outputSignal } from './error-output.ts'
+import { printsMore, type Histories, type KeptBaseline } from './kept-baseline.ts'
+import { allRequests, isUserRoute, lostOf, sumRoutes, tallyOf } from './routes.ts'
+import { emptyRoute, requestsOf, routeMsOf, type Sample } from './sample.ts'
+import { isBeyondLimit } from './sequential-test.ts'
+import { regressedSignal } from './split.ts'
+import { survey } from './survey.ts'
+import { addTallies, isAbove, noTally, outageShare, type Tally } from './usual.ts'
+
+/** Staying is the safer error, so a small difference is enough. */
+const worseLimits = { factor: 1.25, evidence: 3 }
+/** Older requests of the release count less, so that it can become the worse version. */
+const recentRequests = 2_000
+/** An incident on a route that fails none of so many requests harms nobody now. */
+const latestRequests = 200
+
+/** Undefined if `previous` is proven and in no incident, so that the baseline says it all. */
+export function replacedVersion(
+  { history, usage }: Histories,
+  previous: string,
+  before: Sample,
+  proven: KeptBaseline | null
+): ReplacedVersion | undefined {
+  const known = { before, since: noTally }
+  if (proven !== null) {
+    const usual = samplesOf(proven.usage, proven.previous)
+    const hasPrintedMore = printsMore(usual, samplesOf(usage, previous).slice(-2))
+    return { ...known, isProven: false, hasPrintedMore }
+  }
+  const isFailing = before.requests >= minRequests && lostTally(before, true).failed > 0
+  return isFailing && hasIncident(history, previous, before)
+    ? { ...known, isProven: true, hasPrintedMore: false }
+    : undefined
+}
+
+/** As in `status`, a rise counts whichever version served when it began. */
+function hasIncident(history: History, previous: string, before: Sample): boolean {
+  const own = history.filter(({ release }) => release === previous)
+  const [firstMs = 0, lastMs = 0] = [own[0]?.fromMs, own.at(-1)?.fromMs]
+  // Any other route has its name only because a later version has served it.
+  const hasWorked = (name: string): boolean =>
+    own.some(({ sample: { routes } }, at) =>
+      at === 0 ? routes.has(name) : routes.get(name)?.successes
+    )
+  const worked = [...before.routes].filter(([name]) => isUserRoute(name) && hasWorked(name))
+  const all = sumRoutes(worked.map(([, counts]) => counts))
+  if (all.failures > 0 && all.failures >= outageShare * requestsOf(all)) return true
+  const others = history
+    .filter(({ fromMs }) => fromMs < firstMs && fromMs > lastMs - HOUR)
+    .toSorted((a, b) => a.fromMs - b.fromMs)
+  const parts = [...others, ...own].flatMap((block) => [block.calm ?? [], partsOf(block)].flat())
+  const latest = latestOf(parts, latestRequests)
+  return [...survey(parts).risen].some(
+    (name) => name === allRequests || (isUserRoute(name) && tallyOf(latest, name).failed > 0)
+  )
+}
+
+/** The requests that failed for clients, over the time that all routes cover. */
+function lostTally(sample: Sample, isProven: boolean): Tally {
+  if (sample.routes.size === 0) return { failed: sample.errors, requests: sample.requests }
+  const names = [...sample.routes.keys()].filter(
+    (one) => one === unmatchedRoute || isUserRoute(one)
+  )
+  const leastMs = Math.min(...names.map((name) => routeMsOf(sample, name)))
+  return names.reduce((sum, name) => {
+    const counts = sample.routes.get(name) ?? emptyRoute
+    const isUnmatched = name === unmatchedRoute
+    // An unproven release may have lost its pages. Otherwise a 4xx is usually the client's fault.
+    const failed = lostOf(counts) + (isProven || isUnmatched ? 0 : counts.refusals)
+    const requests = isUnmatched ? failed : Math.max(failed, requestsOf(counts))
+    const part = leastMs / routeMsOf(sample, name)
+    return addTallies(sum, { failed: part * failed, requests: part * requests })
+  }, noTally)
+}
+
+/** Adds a window of the release. */
+export function withRequests(replaced: ReplacedVersion, sample: Sample): ReplacedVersion {
+  const { since, isProven } = replaced
+  const kept = Math.min(1, recentRequests / Math.max(1, since.requests))
+  const aged = { failed: kept * since.failed, requests: kept * since.requests }
+  return { ...replaced, since: addTallies(aged, lostTally(sample, isProven)) }
+}
+
+/** Whether that version failed clearly more requests just before the switch than the release does. */
+export function wasWorse({ before, since, isProven }: ReplacedVersion): boolean {
+  return isAbove(lostTally(before, isProven), since, worseLimits)
+}
+
+/** Whether a rollback would do harm, or would only return to an unproven release with the same fault. */
+export function isOldVersionNoBetter(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { replaced } = analysis
+  if (replaced === undefined) return false
+  if (wasWorse(replaced)) return true
+  const { before, since, isProven } = replaced
+  if (isProven || isAbove(since, lostTally(before, isProven))) return false
+  if (analysis.signal === outputSignal) return replaced.hasPrintedMore
+  const observed = regressedSignal(analysis, settings)?.observe(before)
+  return observed !== undefined && isBeyondLimit(observed)
+}

@@ -1,0 +1,20 @@
+/** The verdict on a release agrees with what the app's clients see. */
+import test from 'brittle'
+import { playClients, ruleNames } from '../../../../support/core/client-verdicts.ts'
+import { seedFor } from '../../../../support/publisher/simulation.ts'
+import { firstSeeds } from '../../../../support/seeds.ts'
+
+const seeds = Array.from({ length: 2_000 }, (_, index) => seedFor(1) + index)
+
+test('clients would judge each release as the analysis does', { timeout: 900_000 }, (t) => {
+  const judged = firstSeeds(100, seeds).map((seed) => {
+    const { applied, violation, node } = playClients(seed)
+    return { applied, violation: violation && [violation, ...node.trace].join('\n') }
+  })
+  t.alike(
+    judged.flatMap(({ violation }) => violation ?? []),
+    []
+  )
+  const unused = ruleNames.filter((name) => !judged.some(({ applied }) => applied.includes(name)))
+  t.alike(unused, [], 'every rule has applied')
+})
