@@ -87,10 +87,21 @@ test('a member without keys needs no "progress" key to keep the release', async 
 
 test('if the reading rises on no member, each of them vouches', async (t) => {
   const stopped = signers({ keyless: 0, signs: (_, ms) => ms < -30 * MINUTE }, 4)
-  for (const world of [{ ...signers({}), reading: () => 0 }, stopped]) {
+  for (const world of [
+    ...[0, null].map((value) => ({ ...signers({}), reading: () => value })),
+    stopped
+  ]) {
     const fleet = fleetOf(world)
     t.is(await fleet.rollOutInQueue(), 'completed')
     t.alike([fleet.rollbacks, fleet.members.every(({ vouches }) => vouches)], [0, true])
+  }
+})
+
+test('a member without keys does not hold up a hotfix or a planned switch', async (t) => {
+  for (const kind of [{ isHotfix: true }, { isOutageFix: true }]) {
+    const fleet = fleetOf({ ...besideValidators(() => 0), ...kind })
+    await fleet.rollOutInQueue(10 * MINUTE)
+    t.ok(fleet.canary.vouches, fleet.canary.text)
   }
 })
 

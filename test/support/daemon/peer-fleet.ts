@@ -20,8 +20,7 @@ import {
   noMovements,
   type Movements
 } from '../../../lib/core/rollout/analysis/declared/movement.ts'
-import type { UnreadMetric } from '../../../lib/core/rollout/analysis/declared/checks.ts'
-import { unprovenReadings } from '../../../lib/core/rollout/analysis/declared/missing-rise.ts'
+import { abstains, type UnreadMetric } from '../../../lib/core/rollout/analysis/declared/checks.ts'
 import { standstillHold } from '../../../lib/core/rollout/analysis/declared/text.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
 import { emptySample } from '../../../lib/core/rollout/analysis/sample.ts'
@@ -165,8 +164,7 @@ export class Member {
 
   /** Whether its success lets more than one further node upgrade. */
   get vouches(): boolean {
-    const isExempt = this.#fleet.world.isOutageFix === true
-    return this.hasSucceeded && (isExempt || unprovenReadings(this.analysis!.declared).length === 0)
+    return this.hasSucceeded && !abstains(this.analysis!)
   }
 
   get text(): string {

@@ -14,6 +14,8 @@ export const slowFiles: readonly string[] = [
   // security/access-histories, and the other tests named kept-revocations.
   'test/e2e/compat/access-histories.test.ts',
   'test/e2e/compat/revocations.test.ts',
+  // sim/signers and histories/keyless-member.
+  'test/e2e/histories/signers.test.ts',
   // fleet/analysis-errors, and the histories of outages.
   'test/e2e/fleet/analysis-late.test.ts',
   'test/e2e/fleet/analysis-latency.test.ts',

@@ -16,8 +16,12 @@ const causes: Readonly<Record<AnalysisMark, Cause>> = {
   analysing: 'health'
 }
 
-export function causeOfMark(mark: AnalysisMark | undefined): Cause {
-  return mark === undefined ? 'none' : causes[mark]
+const abstention: Cause = 'migration'
+
+/** A success without a mark can say that the node abstains. */
+export function causeOfMark(mark: AnalysisMark | undefined, abstains = false): Cause {
+  if (mark !== undefined) return causes[mark]
+  return abstains ? abstention : 'none'
 }
 
 interface Report extends Pick<Outcome, 'cause' | 'tries'> {
@@ -28,6 +32,14 @@ interface Report extends Pick<Outcome, 'cause' | 'tries'> {
 export function markOf(report: Report): AnalysisMark | undefined {
   if (report.result !== 'ok' || announcesRetry(report)) return undefined
   return analysisMarks.find((mark) => causes[mark] === report.cause)
+}
+
+/**
+ * Whether the node vouches for no other, because a reading that shows the others' work cannot show its
+ * own, as on a member without keys. Its success ends only its own turn.
+ */
+export function hasAbstained({ live }: { readonly live: Report }): boolean {
+  return live.result === 'ok' && live.cause === abstention && !announcesRetry(live)
 }
 
 /** Whether the report says that one attempt failed, for the cause it gives, and another follows. */

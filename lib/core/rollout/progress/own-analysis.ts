@@ -42,6 +42,10 @@ export function isAnalysing(context: RolloutContext): boolean {
   )
 }
 
+export function isAbstaining(context: RolloutContext): boolean {
+  return ownState(context) !== null && context.input.node.analysis?.abstains === true
+}
+
 export function hasResourceHold(context: RolloutContext): boolean {
   return ownState(context) !== null && (context.input.node.analysis?.hold ?? null) !== null
 }

@@ -1,6 +1,6 @@
 /** Tells when the results of other nodes make further waiting unnecessary. */
 import type { Precedent } from '../analysis/analysis.ts'
-import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import { hasAbstained, markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import type { DecideInput } from '../state/input.ts'
@@ -22,7 +22,7 @@ export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
   if (!isFirstStage || !networkRules(pool).trustsSuccesses)
     return { isFirstStage, isFirstNode: isFirstStage }
   const isPassed = (healthy ?? pool.reporters(hex)).some(
-    (node) => node.arm === 'canary' && hasSucceeded(node)
+    (node) => node.arm === 'canary' && hasSucceeded(node) && !hasAbstained(node)
   )
   return { isFirstStage, isFirstNode: !isPassed }
 }

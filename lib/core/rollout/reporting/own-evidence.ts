@@ -7,7 +7,12 @@ import { causeOfMark, type AnalysisMark } from '../../evidence/reports/analysis-
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
 import type { Cause, EvidenceBody, EvidenceDraft, Outcome } from '../../records/evidence/types.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
-import { analysisOutcome, hasResourceHold, isAnalysing } from '../progress/own-analysis.ts'
+import {
+  analysisOutcome,
+  hasResourceHold,
+  isAbstaining,
+  isAnalysing
+} from '../progress/own-analysis.ts'
 import { metricsOf } from '../plan/gate-extensions.ts'
 import { isRollbackRelease } from '../plan/rollback-release.ts'
 import { restartsBaseline } from './baseline-restart.ts'
@@ -200,7 +205,8 @@ function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): Outc
   if (!input.pool.lacksReport(facts.hex, place)) return null
   const evidence = [draftEnrolment(context, enrolled)]
   const result = failed === undefined ? 'ok' : 'fail'
-  const { cause, tries } = failed ?? { cause: causeOfMark(enrolled.mark), tries: 0 }
+  const okCause = causeOfMark(enrolled.mark, isAbstaining(context))
+  const { cause, tries } = failed ?? { cause: okCause, tries: 0 }
   if (seq > reportSeq.enrolment)
     evidence.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
   return { enrolment: { ...enrolled, isReporter: true }, evidence }
@@ -376,7 +382,8 @@ function recordSuccess(
   tries: number
 ): OutcomeUpdate {
   const current = { ...enrolled, ...captureMetrics(context, enrolled, seq) }
-  const outcome = { seq, result: 'ok', cause: causeOfMark(mark), tries } as const
+  const cause = causeOfMark(mark, enrolled.arm === 'canary' && isAbstaining(context))
+  const outcome = { seq, result: 'ok', cause, tries } as const
   return {
     enrolment: { ...current, seq, mark, isFinished: seq >= reportSeq.last },
     evidence: [draftOutcome(context, current, outcome)]
@@ -454,7 +461,7 @@ function dueSuccessReport(
   if (reached === 0) return null
   const verdict = canaryVerdictOn(context)
   if (verdict !== 'passed') return verdict === 'waiting' ? null : holdReport(enrolled)
-  const mark = outcome === 'measured' ? 'measured' : undefined
+  const mark = outcome === 'measured' && !isAbstaining(context) ? 'measured' : undefined
   const seq = mark === enrolled.mark ? reached : Math.max(reached, next)
   if (seq < next || seq > reportSeq.last) return null
   return mark === undefined ? { seq } : { seq, mark }

@@ -14,6 +14,7 @@ import {
   runningNode
 } from '../progress/broken-members.ts'
 import { badReleasesBefore, helpsNodesOf } from '../progress/broken-nodes.ts'
+import { hasAbstained } from '../../evidence/reports/analysis-mark.ts'
 import { keepsTurn } from '../progress/own-attempt.ts'
 import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
 import type { RolloutContext, RolloutPosition } from '../progress/context.ts'
@@ -31,10 +32,13 @@ function choosesSoloCanary(context: RolloutContext): boolean {
   return appliesTo(context) && !runsReleaseCommand(context.facts.rollout.policy)
 }
 
-/** A stage that opens by itself begins with a solo canary while only broken nodes have passed. */
+/** A stage that opens by itself begins with a solo canary while only broken or abstaining nodes have passed. */
 export function withHealthyCanary(context: RolloutContext, run: Run): Run {
-  const isDue = run.stage > context.facts.widenTo && choosesSoloCanary(context)
-  return isDue && lacksHealthyPass(context) ? withStaged(run, { solo: true }) : run
+  if (run.stage <= context.facts.widenTo) return run
+  const baked = activeCanaries(context).filter(hasBaked)
+  const haveAbstained = baked.length > 0 && baked.every(hasAbstained)
+  const isDue = haveAbstained || (choosesSoloCanary(context) && lacksHealthyPass(context))
+  return isDue ? withStaged(run, { solo: true }) : run
 }
 
 /**

@@ -7,9 +7,10 @@ import { channelMembers } from '../state/channel-members.ts'
 import { mayHaveMembers } from '../progress/may-have-members.ts'
 import { equal } from '../../base/bytes.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
-import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import { hasAbstained, markOf } from '../../evidence/reports/analysis-mark.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
+import { reportedMs } from '../state/accepted-failures.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
 import { activeCanaries, pendingMembers, runningNode } from '../progress/broken-members.ts'
@@ -93,6 +94,16 @@ export function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run)
   let isUnderWay = false
   let nextMs = run.startMs
   for (const reporter of soloReporters({ input, facts, wakeup }, run)) {
+    if (hasBaked(reporter) && hasAbstained(reporter)) {
+      nextMs = Math.max(
+        nextMs,
+        Math.min(
+          reportedMs(reporter, input.trustState.network),
+          reporter.receivedMs + bakeMs + graceMs
+        )
+      )
+      continue
+    }
     const hasFailed = reporter.live.result === 'fail'
     // Another node replaces it at once. Repeated silence halts the rollout.
     if (!hasFailed && isGone(livenessOf({ input, facts, wakeup }, run, reporter))) continue
@@ -114,9 +125,21 @@ export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   const isExpired = rulesOf(context).holdsExpire && hasOpenHoldEnded(context, run.startMs)
   const isWaived = !facts.rollout.rules.needsFirstSuccess
   const isTooEarly = awaitsHealthyCanary(context) && stageAt(context, run.stage)?.population === 1
-  const mayOpen =
-    isWaived || (!isTooEarly && (isExpired || soloReporters(context, run).some(hasBaked)))
+  const mayOpen = isWaived || (!isTooEarly && (isExpired || hasSoloPassed(context, run)))
   return mayOpen ? withStaged({ ...run, startMs: input.nowMs }, { solo: false }) : run
+}
+
+/** After a canary that has abstained, the next one goes alone too, as long as the stage has another. */
+function hasSoloPassed(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const baked = soloReporters(context, run).filter(hasBaked)
+  if (!baked.every(hasAbstained)) return true
+  if (baked.length === 0) return false
+  if (facts.widenTo >= run.stage && run.stage > 1) return true
+  const { lost, isUnderWay, nextMs } = soloProgress(context, run)
+  if (isUnderWay || lost > 0) return false
+  const isListed = assignedNodes(input, facts.rollout, run.stage) !== null
+  return (isListed && !hasCandidate(context, run)) || isTurnOverdue(context, nextMs)
 }
 
 /** Whether a canary has a measured pass, or has reached the success checkpoint. */
@@ -155,7 +178,9 @@ export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutP
   // A node that has withdrawn, or whose stage has passed, cannot enrol. The others would not see it begin.
   const isUnseen = hasWithdrawn(run) || (position.stage ?? run.stage) < run.stage
   if (isUnseen && hasCandidate(context, run) && !isTurnOverdue(context, nextMs)) return false
-  const exclusive = runsReleaseCommand(facts.rollout.policy) ? isOwnTimeSlot(context, run) : null
+  const mustBeAlone =
+    runsReleaseCommand(facts.rollout.policy) || activeCanaries(context).some(hasAbstained)
+  const exclusive = mustBeAlone ? isOwnTimeSlot(context, run) : null
   if (exclusive !== null) return exclusive
   const { settleMs } = facts.rollout.policy.gate
   const ticks = Math.floor((input.nowMs - nextMs) / settleMs)
@@ -196,8 +221,8 @@ export function isTurnOverdue({ facts, wakeup }: RolloutContext, sinceMs: number
 }
 
 /**
- * Several nodes can fall below the bound at once, and two release commands must not overlap. So the
- * stage's nodes take time slots in rotation. A node starts only in the first quarter of its slot,
+ * Several nodes can fall below the bound at once, and two release commands must not overlap, nor two
+ * validators lose their votes together. So the stage's nodes take time slots in rotation. A node starts only in the first quarter of its slot,
  * and the others learn of it in the rest. Null if the census does not list the stage.
  */
 function isOwnTimeSlot({ input, facts, wakeup }: RolloutContext, run: Run): boolean | null {

@@ -176,7 +176,9 @@ export interface NodeFacts {
     readonly attempt?: number
     /** Describes a gross rise in the app's resource use, while it lasts. */
     readonly hold?: string | null
-    /** The `hold` is a standstill of all nodes, which blocks the rollout before the analysis has a result. */
+    /** A reading that rises on other members can show nothing here, so a success vouches for no other. */
+    readonly abstains?: boolean
+    /** The `hold` is a standstill of all nodes or an overdue rise, which blocks the rollout before the analysis has a result. */
     readonly hasStandstill?: boolean
     /** Resource use or error output is high, but not yet for long enough to count. */
     readonly isRising?: boolean

@@ -4,7 +4,7 @@ import type { RiseView } from '../../../core/problems/rise-details.ts'
 import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { holdOf } from '../../../core/rollout/analysis/analysis.ts'
-import { delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
+import { abstains, delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
 import { declaredProblem, standstillHold } from '../../../core/rollout/analysis/declared/text.ts'
 import {
   describeComparison,
@@ -49,6 +49,7 @@ export function analysisFacts(attempt: Attempt, trustState: TrustState): Analysi
     state: analysis.state,
     hold: holdOf(analysis) ?? standstill,
     hasStandstill: standstill !== null,
+    abstains: abstains(analysis),
     isCheckingWorkers:
       policy !== undefined && isCheckingWorkers(analysis, analysisSettings(policy)),
     isFirstNode: analysis.isFirstNode,

@@ -61,8 +61,6 @@ export interface DeclaredChecks {
   readonly removed: readonly string[]
   /** The readings of which the old version has no steady value. */
   readonly uncompared: readonly string[]
-  /** Those of them that are declared as progress, and that other members may have. */
-  readonly absent: readonly string[]
   /** They explain entries of `uncompared`, and a lack of testers. */
   readonly faults: readonly CheckFault[]
   readonly peers: PeerCheck | null
@@ -113,7 +111,7 @@ const earlierStartSlack = 2
 /** A counter that rises less often than this has minutes without a rise, and so no steady rate. */
 const steadyGapMs = 1.25 * MINUTE
 
-const unjudged = { state: 'pending', isOverdue: false } as const
+const unjudged = { state: 'pending', isOverdue: false, abstains: false } as const
 
 /** What the node knows of the old version. */
 export interface OldVersion {
@@ -141,7 +139,8 @@ export function beginDeclared(
       ...enrolments,
       movement: old.movements.get(one.name),
       blocks: old.blocks,
-      earlier
+      earlier,
+      isAdded: added.includes(one.name)
     }
     const facts = beginFacts(one, record, settings)
     if (before === undefined) {
@@ -169,14 +168,12 @@ export function beginDeclared(
     const earlierMs = graceFor(earlierStartSlack * (earlier?.startMs ?? 0))
     return { ...check, ...unmeasured, graceMs: Math.max(check.graceMs, graceMs, earlierMs) }
   })
-  const compared = new Set([...readings, ...progress].map(({ name }) => name))
-  const isAbsent = ({ name, progress: isDeclared }: DeclaredReading): boolean =>
-    isDeclared === true && !added.includes(name) && !old.blocks.some((one) => one.metrics.has(name))
+  const offered = progress.filter(({ name }) => old.blocks.some(({ metrics }) => metrics.has(name)))
+  const compared = new Set([...readings, ...offered].map(({ name }) => name))
   return {
     readings,
     progress,
     removed,
-    absent: wanted.filter(isAbsent).map(({ name }) => name),
     uncompared: wanted.map(({ name }) => name).filter((name) => !compared.has(name)),
     faults,
     peers: testers && beginPeerCheck(testers, graceMs),
@@ -248,11 +245,18 @@ interface Subject {
 
 export function hasDeclaredChecks({ declared }: Subject): boolean {
   if (declared === null) return false
-  return comparesReadings(declared) || (declared.peers?.testers.length ?? 0) > 0
+  const { readings, progress, peers } = declared
+  return readings.length + progress.length > 0 || (peers?.testers.length ?? 0) > 0
 }
 
 export function comparesReadings(declared: DeclaredChecks | null): boolean {
-  return declared !== null && declared.readings.length + declared.progress.length > 0
+  const { readings = [], progress = [], uncompared = [] } = declared ?? {}
+  return [...readings, ...progress].some(({ name }) => !uncompared.includes(name))
+}
+
+/** Whether a reading that rises on other members can show nothing on this one. */
+export function abstains({ declared }: Pick<Subject, 'declared'>): boolean {
+  return declared?.progress.some((check) => check.abstains) === true
 }
 
 function isInOpenPause({ usual, state, pauseMs, graceMs }: ProgressCheck): boolean {
@@ -303,9 +307,11 @@ export function delaysHotfix(analysis: Subject & { readonly isFirstNode: boolean
   )
 }
 
-/** Like a reading without a steady baseline, it does not keep the others from giving a pass. */
-function isRareCounter({ isGauge, usual, state }: ProgressCheck): boolean {
-  return !isGauge && usual.kind === 'unproven' && state === 'unknown'
+/** A rare counter or an unused gauge does not keep the others from giving a pass. */
+function isLeftOut(check: ProgressCheck): boolean {
+  const { isGauge, usual, state, oldValue } = check
+  const isUnused = !isGauge || (hasNeverRisen(check) && oldValue === 0)
+  return isUnused && usual.kind === 'unproven' && state === 'unknown'
 }
 
 /**
@@ -313,7 +319,7 @@ function isRareCounter({ isGauge, usual, state }: ProgressCheck): boolean {
  * work, and nor do those that are left after a removal.
  */
 function passedReadings({ readings, progress, removed }: DeclaredChecks): readonly Direction[] {
-  const counted = progress.filter((check) => !isRareCounter(check))
+  const counted = progress.filter((check) => !isLeftOut(check))
   if (removed.length > 0 || [...readings, ...counted].some(({ state }) => state !== 'passed'))
     return []
   return [

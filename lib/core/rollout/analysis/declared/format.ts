@@ -69,6 +69,7 @@ const progress: json.Format<ProgressCheck> = json.struct({
   isTotal: json.boolean,
   state: json.oneOf(...progressStates),
   isOverdue: json.withDefault(json.boolean, false),
+  abstains: json.withDefault(json.boolean, false),
   value: json.nullable(json.number),
   othersValue: json.nullable(json.number),
   ageMs: json.number,
@@ -121,7 +122,6 @@ export const declaredFormat: json.Format<DeclaredChecks> = json.struct({
   progress: json.withDefault(json.array(progress), []),
   removed: strings,
   uncompared: strings,
-  absent: json.withDefault(strings, []),
   faults: json.withDefault(
     json.array(json.struct({ signal: json.string, cause: json.string })),
     []

@@ -2,8 +2,8 @@
 import { findRow } from '../../../blame/blame.ts'
 import { missingRiseRows } from '../../../blame/standstill-rows.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
+import type { Analysis } from '../analysis.ts'
 import type { AnalysisContext } from '../finding.ts'
-import type { DeclaredChecks } from './checks.ts'
 import type { ProgressCheck } from './progress-verdict.ts'
 import { beginningOf } from './standstill.ts'
 import { longPauseMs } from './usual-progress.ts'
@@ -25,42 +25,40 @@ function isOverdue(check: ProgressCheck, { periodMs, extendedMs }: AnalysisSetti
   return !isPauseShared && pauseMs >= Math.max(periodMs, longPauseMs(usual))
 }
 
-/** Extends the wait for the new version, as far as the table of blame says. */
+/** Whether the reading rises on other members, but shows nothing about the release on this one. */
+function provesNothing(check: ProgressCheck): boolean {
+  const { basis, usual, state, hasRisen, hadStopped, lag, standing } = check
+  if (basis !== 'declared' || hasRisen || state === 'shared') return false
+  // Without answers, a reading that this app does not even offer is more likely broken on all nodes.
+  if (usual.gaps === 0) return standing?.othersWereRising ?? !hadStopped
+  return (hadStopped || lag !== null) && standing?.othersWereRising === true
+}
+
+/** Extends the wait for the new version, or lets the node abstain, as far as the table of blame says. */
 export function awaitRise(
   check: ProgressCheck,
-  { isFirstNode, isFollower }: { readonly isFirstNode: boolean; readonly isFollower: boolean },
+  node: Pick<Analysis, 'state' | 'isFirstNode'> & { readonly isFollower: boolean },
   settings: AnalysisSettings,
   context: AnalysisContext
 ): ProgressCheck {
-  if (!isRiseMissing(check)) return { ...check, isOverdue: false }
+  if (node.state !== 'measuring') return check
   const { isCompleted, isWidened, widenAgeMs, isHotfix, isRollback } = context
   // A widen from before the first node's upgrade has only opened a stage.
-  const isAccepted = isWidened || widenAgeMs < (isFirstNode ? check.ageMs : Infinity)
+  const isAccepted = isWidened || widenAgeMs < (node.isFirstNode ? check.ageMs : Infinity)
+  const stoodBeforeUpgrades = check.stoodBeforeUpgrades && check.standing?.othersWereRising !== true
   const { action } = findRow(missingRiseRows, {
-    began: beginningOf(check, context),
+    began: beginningOf({ ...check, stoodBeforeUpgrades }, context),
     rollout: isCompleted ? 'completed' : isAccepted ? 'widened' : 'open',
-    isExempt: isHotfix || isRollback || isFollower
+    isExempt: isHotfix || isRollback || node.isFollower
   })
-  if (action === 'wait')
-    return { ...check, state: 'pending', isOverdue: check.isOverdue || isOverdue(check, settings) }
-  return check.isOverdue ? { ...check, state: 'unknown', isOverdue: false } : check
+  const next = { ...check, isOverdue: false, abstains: action === 'wait' && provesNothing(check) }
+  if (!isRiseMissing(check)) return next
+  if (action === 'continue') return check.isOverdue ? { ...next, state: 'unknown' } : next
+  return { ...next, state: 'pending', isOverdue: check.isOverdue || isOverdue(check, settings) }
 }
 
 /** The old version gets the time in which the rise of a new one is not yet overdue. */
 export function awaitOldRise(check: ProgressCheck, settings: AnalysisSettings): ProgressCheck {
   const isAwaited = isRiseMissing(check) && !isOverdue(check, settings)
   return isAwaited ? { ...check, state: 'pending' } : check
-}
-
-/** The readings that may rise on other members, but show nothing about the release on this one. */
-export function unprovenReadings(declared: DeclaredChecks | null): readonly string[] {
-  const { absent = [], progress = [] } = declared ?? {}
-  return [...absent, ...progress.filter(provesNothing).map(({ name }) => name)]
-}
-
-function provesNothing(check: ProgressCheck): boolean {
-  const { basis, usual, state, hasRisen, hadStopped, lag, standing } = check
-  if (basis !== 'declared' || hasRisen || state === 'shared') return false
-  if (usual.gaps === 0) return standing?.othersWereRising !== false
-  return (hadStopped || lag !== null) && standing?.othersWereRising === true
 }

@@ -51,6 +51,18 @@ const jumpShare = 0.95
 
 const noRises: Rises = { list: [], pauseMs: 0, longestPauseMs: 0, longestAtMs: 0 }
 
+/** The record of a reading that the app has never offered. */
+export const noMovement: Movement = {
+  release: '',
+  fromMs: 0,
+  seenMs: 0,
+  value: 0,
+  fallsMs: [],
+  resetFrom: null,
+  asGauge: noRises,
+  asCounter: noRises
+}
+
 /** 1 if `value` is above `before`, -1 if it is below, and else 0. */
 export function changeOf(before: number, value: number): number {
   return Math.abs(value - before) <= precision * Math.abs(before) ? 0 : Math.sign(value - before)
@@ -87,10 +99,7 @@ function withValue(
   now: Pick<Movement, 'release' | 'value' | 'seenMs'>
 ): Movement {
   const { release, value, seenMs } = now
-  if (before === undefined) {
-    const unmoved = { fallsMs: [], resetFrom: null, asGauge: noRises, asCounter: noRises }
-    return { ...now, fromMs: seenMs, ...unmoved }
-  }
+  if (before === undefined) return { ...noMovement, ...now, fromMs: seenMs }
   const gapMs = Math.max(0, seenMs - before.seenMs)
   const isRestart = release !== before.release
   // The pause of a release that stalled must not become a usual one.

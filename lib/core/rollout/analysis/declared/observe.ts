@@ -173,7 +173,7 @@ export function checkDeclared(
   context: AnalysisContext
 ): Analysis {
   if (before.declared === null || before.signal !== null) return before
-  const node = { isFirstNode: before.isFirstNode, isFollower: window.isFollower }
+  const node = { ...before, isFollower: window.isFollower }
   const observed = observe({ ...before, declared: before.declared }, window, settings, (check) =>
     awaitRise(check, node, settings, context)
   )
@@ -347,6 +347,7 @@ function forOldVersion(declared: DeclaredChecks): DeclaredChecks {
     ...unobserved,
     state: 'pending' as const,
     isOverdue: false,
+    abstains: false,
     earlierPauseMs: check.name === declared.standstill ? wholePauseMs(check) : 0
   }))
   if (peers?.state !== 'failed') return { ...declared, readings, progress }

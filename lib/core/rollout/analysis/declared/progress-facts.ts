@@ -5,7 +5,7 @@
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { blockMs } from '../baseline.ts'
 import { readingsOf, type Sample } from '../sample.ts'
-import { changeOf, type Movement, type Movements } from './movement.ts'
+import { changeOf, noMovement, type Movement, type Movements } from './movement.ts'
 import { denseGapMs, oldStandingOf, type OldStanding } from './old-standing.ts'
 import {
   compareProgress,
@@ -126,18 +126,23 @@ export interface ProgressRecord extends Enrolments {
   readonly blocks: readonly Sample[]
   /** The facts from when the old version was new. */
   readonly earlier: ProgressFacts | undefined
+  /** The old release did not declare it, so no node has a record. */
+  readonly isAdded: boolean
 }
 
 /** Null unless the reading is declared as progress, or has only ever risen. */
 export function beginFacts(
   reading: DeclaredReading,
-  { movement, blocks, earlier, ownMs = -Infinity, firstOtherMs }: ProgressRecord,
+  { blocks, earlier, ownMs = -Infinity, firstOtherMs, ...record }: ProgressRecord,
   settings: AnalysisSettings
 ): ProgressFacts | null {
   const { name, bad, source, progress } = reading
   const [isGauge, spanMs] = [source === 'gauge', spanOf(reading, settings)]
   if (bad === 'up' || source === 'ratio' || spanMs > settings.periodMs) return null
-  if (movement === undefined || !blocks.some(({ metrics }) => metrics.has(name))) return null
+  const recorded = blocks.some(({ metrics }) => metrics.has(name)) ? record.movement : undefined
+  // An app without keys may not offer the reading at all.
+  if (recorded === undefined && (progress !== true || record.isAdded)) return null
+  const movement = recorded ?? noMovement
   const graceMs = Math.max(settings.maxWarmUpMs, spanMs)
   const { list, pauseMs: earlierPauseMs } = isGauge ? movement.asGauge : movement.asCounter
   // An old version that has crashed gave its last reading before the node enrolled.
@@ -162,7 +167,7 @@ export function beginFacts(
     graceMs,
     oldValue: movement.value,
     earlierPauseMs,
-    hadStopped: earlierPauseMs >= standstillMs({ usual, graceMs }),
+    hadStopped: recorded === undefined || earlierPauseMs >= standstillMs({ usual, graceMs }),
     stoodBeforeUpgrades:
       inheritedMs + earlierPauseMs - sinceUpgradesMs >= unusualPauseMs({ usual, spanMs }),
     standing: null,
@@ -248,8 +253,8 @@ export function collectFacts(
 }
 
 function withStanding(facts: ProgressFacts, { progress, record }: FactsWindow): ProgressFacts {
-  const movement = record?.movements.get(facts.name)
-  if (facts.standing !== null || progress === null || !record || !movement) return facts
+  if (facts.standing !== null || progress === null || record === undefined) return facts
+  const movement = record.movements.get(facts.name) ?? noMovement
   const standing = oldStandingOf(progress, { ...facts, movement, nowMs: record.nowMs })
   const { usual, earlierPauseMs, graceMs, hasRisen } = facts
   const hadPaused = !hasRisen && earlierPauseMs >= Math.max(graceMs, longPauseMs(usual))

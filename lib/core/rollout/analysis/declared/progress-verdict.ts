@@ -23,6 +23,8 @@ export interface ProgressCheck extends ProgressFacts {
   readonly state: (typeof progressStates)[number]
   /** It is `pending` for so long that the node blocks the rollout. */
   readonly isOverdue: boolean
+  /** It can show nothing here, so the node's success vouches for no other member. */
+  readonly abstains: boolean
 }
 
 /** The node's place in its network and rollout. */

@@ -4,7 +4,7 @@ import { formatDuration } from '../../../base/quantities.ts'
 import { MINUTE, SECOND } from '../../../base/units.ts'
 import type { Analysis } from '../analysis.ts'
 import { figure } from '../resources.ts'
-import { peerSignal, type DeclaredChecks } from './checks.ts'
+import { abstains, peerSignal, type DeclaredChecks } from './checks.ts'
 import type { PeerCheck } from './peer-test.ts'
 import { hasMoved, hasNeverRisen, wholePauseMs } from './progress-facts.ts'
 import type { ProgressCheck } from './progress-verdict.ts'
@@ -114,7 +114,7 @@ export function declaredGaps(declared: DeclaredChecks | null): readonly string[]
       : []),
     ...removed.map((name) => `metric ${name} is no longer declared`),
     ...(unconfirmed === null ? [] : [unconfirmed]),
-    ...progress.flatMap(progressGap),
+    ...progress.filter(({ name }) => !uncompared.includes(name)).flatMap(progressGap),
     ...readings
       .filter(({ state, name }) => state === 'shared' && !stopped.includes(name))
       .map(({ name, bad }) => `metric ${name} is ${bad} on other nodes too`),
@@ -147,7 +147,8 @@ export function declaredNotes(declared: DeclaredChecks | null): readonly string[
     .filter((check) => !progressGap(check).length)
     .map(({ name }) => `metric ${name} is taken for progress (${progressHint})`)
   const blocked = standstill === null ? [] : ['the rollout waits until progress resumes']
-  const notes = [...worse, ...awaited, ...guessed, ...blocked]
+  const alone = abstains({ declared }) ? ['this node vouches for no other'] : []
+  const notes = [...worse, ...awaited, ...guessed, ...blocked, ...alone]
   if (peers?.state === 'pending') return ['waiting for verify.peer', ...notes]
   if (peers?.state !== 'passed') return notes
   return [`verify.peer passed on ${pluralize(peers.last.passed.length, 'tester')}`, ...notes]

@@ -1,0 +1,30 @@
+/** Whole nodes, some of them without keys, whose reading is a count of their own signatures. */
+import test from 'brittle'
+import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import { released, withKeylessFirst } from '../../support/histories/signing-world.ts'
+
+const timeout = 5 * MINUTE
+
+for (const [name, keyless, fleet] of [['stages', 3, { plan: 'staged', nodes: 12 }]] as const) {
+  test(`members without keys vouch for nobody in ${name}`, { timeout }, async (t) => {
+    for (const isGood of [false, true]) {
+      const world = await withKeylessFirst(keyless, { ...fleet, isGood, gapMs: 3 * MINUTE })
+      await world.pass(3 * HOUR)
+      const [first] = world.startsMs.keys()
+      t.ok(world.fleet.keyless.includes(first!))
+      t.is(world.validatorsReached, isGood ? fleet.nodes - keyless : 1)
+      if (isGood) t.is((await world.progress()).state, 'completed')
+    }
+  })
+}
+
+test('a rollout waits for a rise for hours, and goes on after a widen', { timeout }, async (t) => {
+  const world = await released({ nodes: 3, gapMs: 40 * MINUTE }, 2 * HOUR)
+  await world.pass(4 * HOUR)
+  const { state, awaited } = await world.progress()
+  t.alike([world.validatorsReached, state], [1, 'stalled'])
+  t.ok(/waiting for metric work to rise twice \([\d.]+ h so far\)/.test(awaited ?? ''), awaited)
+  await world.team.widen()
+  await world.pass(HOUR)
+  t.is((await world.progress()).state, 'completed')
+})
