@@ -100,7 +100,7 @@ Running app
 Rollout control
   brake RELEASE            block a rollout for up to a day, with one key
   pause, resume RELEASE    pause or resume a rollout
-  abort RELEASE            end a rollout permanently and roll nodes back
+  abort RELEASE            end a rollout and roll nodes back
   widen RELEASE            advance a rollout to a later stage
   retire CHANNEL           end a channel, to make room for another
 

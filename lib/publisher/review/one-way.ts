@@ -52,7 +52,7 @@ export function abortWithoutRollback(
   floor: Floor
 ): string | null {
   const { trustState } = fleet
-  const stays = `the rollout ends permanently, but nodes that have started it cannot go back${namesOn(fleet, id)}`
+  const stays = `the rollout ends, but nodes that have started it cannot go back${namesOn(fleet, id)}`
   const schema = convertedSchema(trustState, body)
   if (schema !== null)
     return `${stays}; they keep it until a fix reads their data, of schema ${schema}`
@@ -61,7 +61,7 @@ export function abortWithoutRollback(
     return `${stays}; a floor keeps them on it until a newer release`
   if (body.seq === 1 && before === null) return `${stays}; they keep it until a newer release`
   return body.kind === 'stateful'
-    ? 'the rollout ends permanently and nodes roll back, except those that would lose data because the migration has no way back'
+    ? 'the rollout ends and nodes roll back, except those that would lose data because the migration has no way back'
     : null
 }
 

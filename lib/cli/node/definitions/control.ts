@@ -130,7 +130,7 @@ trial.`,
     maxArgs: 1,
     flags: {
       now: toggle(`start immediately on this node, ignoring rollout order, random delay, bake time and
-        earlier rollouts; this node's reports are then not counted`),
+        earlier rollouts; this node's result then counts only if no member is left to take a turn`),
       'skip-window': toggle('ignore maintenance windows'),
       force: overrideGuard
     },

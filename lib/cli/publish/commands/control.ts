@@ -50,7 +50,7 @@ const EFFECTS: Readonly<Record<ControlOptions['action'] | 'all' | 'accept', stri
   all: 'every node upgrades now',
   accept: 'its error output is accepted, as are idle workers, and the rollout starts again',
   pause: 'no node starts it until a quorum resumes it',
-  abort: 'the rollout ends permanently and nodes roll back',
+  abort: 'the rollout ends and nodes roll back',
   resume: 'the rollout continues, and nodes on which it failed try it again',
   widen: 'the rollout advances to a later stage'
 }

@@ -32,9 +32,9 @@ export const rolloutCommands: readonly Command[] = [
   {
     name: 'abort',
     synopsis: ['RELEASE'],
-    description: `Ends a rollout permanently, and returns the upgraded nodes to their previous
-version. The default plan spreads those rollbacks over ten seconds for each node of the fleet, up
-to ten minutes.${decisionHelp}`,
+    description: `Ends a rollout, and returns the upgraded nodes to their previous version. The
+default plan spreads those rollbacks over ten seconds for each node of the fleet, up to ten
+minutes. Only a resume lifts an abort.${decisionHelp}`,
     flags: {
       floor: option('RELEASE|self', 'the oldest release that nodes may run'),
       ...controlFlags

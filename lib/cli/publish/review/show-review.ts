@@ -331,7 +331,7 @@ async function readBuilds(context: CommandContext, { body }: Draft): Promise<rea
 
 const EFFECTS: Readonly<Record<Control['action'], string>> = {
   pause: 'no node starts it and no stage advances until a quorum resumes it',
-  abort: 'the rollout ends permanently and nodes roll back, by default within ten minutes',
+  abort: 'the rollout ends and nodes roll back, by default within ten minutes',
   resume: 'the rollout continues; blocks are lifted permanently',
   widen:
     'waiting is skipped and a rise in resource use is accepted; the first bake, a halt and the signed plan are not'

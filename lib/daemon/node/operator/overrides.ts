@@ -24,7 +24,7 @@ export interface OperatorOverrides {
   /** A z32 release id, as are the entries of the lists below. */
   readonly pinned: string | null
   readonly skipped: readonly string[]
-  /** Releases approved with `apply --now`, which install out of turn and are not reported. */
+  /** Releases approved with `apply --now`, which install out of turn. */
   readonly now: readonly string[]
   readonly skipWindow: readonly string[]
   readonly labels: Readonly<Record<string, string>>

@@ -29,7 +29,7 @@ function refusalError({ release, label }: WhyView, code: Code, text: string): Ot
   return new OtaError(code, `${name} may not start here: ${text}`, {
     hint:
       code === 'QUEUED'
-        ? 'to install it before its turn, without reporting the result, run: ota-node apply --now'
+        ? 'to install it before its turn, run: ota-node apply --now'
         : 'see: ota-node why',
     facts: { release, label }
   })

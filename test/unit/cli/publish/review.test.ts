@@ -290,7 +290,7 @@ test('a control review shows its release and every limit it sets', async (t) => 
   await signers.must('a', ...abort)
   const shown = await signers.run('a', 'review', 'file:abort.req')
   const named = `release ${r2} "2.0.0" on stable`
-  t.ok(shown.stdout.startsWith(`abort of ${named}\n  the rollout ends permanently`), shown.stdout)
+  t.ok(shown.stdout.startsWith(`abort of ${named}\n  the rollout ends and`), shown.stdout)
   t.ok(shown.stdout.includes(`  floor: no node goes below release ${r1} "1.0.0" on stable`))
   t.ok(shown.stdout.includes('  reason "loses\\u{200b} data"'))
   const answers = await signers.sign('abort', 'a', 'b')
