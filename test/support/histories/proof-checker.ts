@@ -72,9 +72,10 @@ export class ProofChecker {
     this.#exposed.clear()
   }
 
-  onDeparture(node: Server, isOrderly: boolean): void {
+  onDeparture(node: Server, how: 'leave' | 'vanish' | 'revoke'): void {
     this.#departures++
-    if (isOrderly && !this.#withFinding.has(node)) this.#exposed.delete(node)
+    if (how === 'revoke' || (how === 'leave' && !this.#withFinding.has(node)))
+      this.#exposed.delete(node)
   }
 
   get isOver(): boolean {

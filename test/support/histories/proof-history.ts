@@ -11,8 +11,8 @@ import { drawOutageHistory, ServiceWorld, type OutageHistory } from './outage-hi
 import { ProofChecker, type ReleaseFlaw } from './proof-checker.ts'
 import type { Server } from './server.ts'
 
-/** `leave` and `vanish` stop the member that has started the release last, in good order or not. */
-export type ProofAction = 'leave' | 'vanish' | 'widen' | 'resume'
+/** The first three stop the member that has started the release last, and only `leave` in good order. */
+export type ProofAction = 'leave' | 'vanish' | 'revoke' | 'widen' | 'resume'
 
 export interface ProofHistory extends OutageHistory {
   readonly flaw: ReleaseFlaw
@@ -40,7 +40,7 @@ export function drawProofHistory(seed: number): ProofHistory {
     appliers: servers > 2 ? pick(0, 0, 0, 1, servers) : pick(0, 1, servers, servers),
     applyGapMs: pick(1, 20, 200) * SECOND,
     steps: Array.from({ length: actions }, () => ({
-      action: pick('leave', 'vanish', 'vanish', 'widen', 'resume'),
+      action: pick('leave', 'vanish', 'vanish', 'revoke', 'widen', 'resume'),
       afterMs: pick(20 * SECOND, MINUTE, 10 * MINUTE, 3 * HOUR)
     }))
   }
@@ -134,8 +134,9 @@ export class ProofWorld extends ServiceWorld {
       rules.onCommand()
       await (action === 'widen' ? team.widen() : team.resume({ isAlways: true }))
     } else if (canary !== undefined && this.online.length > 1) {
-      rules.onDeparture(canary, action === 'leave')
+      rules.onDeparture(canary, action)
       await canary.stop(action === 'leave')
+      if (action === 'revoke') await team.revoke([canary])
     }
   }
 

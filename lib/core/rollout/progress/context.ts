@@ -84,6 +84,12 @@ export function checkpointMs({ facts }: RolloutContext, at: Checkpoint): number 
   return facts.rollout.policy.gate.checkpointsMs[at] ?? Infinity
 }
 
+/** Time from a node's enrolment until its report for a checkpoint is overdue. */
+export function reportDueMs(context: RolloutContext, at: Checkpoint): number {
+  const { reportMs, migrateMs, startMs, shadowMs } = context.facts.rollout.policy.time
+  return checkpointMs(context, at) + reportMs + migrateMs + startMs + shadowMs
+}
+
 /**
  * Up to this expected size, a stage may well have no node. At this size that happens in one of 150
  * fleets.

@@ -2,13 +2,14 @@
 import { MINUTE } from '../../base/units.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
 import { hasPassed } from '../outcome/proof.ts'
 import { acceptanceMs, dateOf } from '../state/accepted-failures.ts'
 import { livenessOf } from '../state/liveness.ts'
 import type { Run } from '../state/memory.ts'
-import { canariesOf, type RolloutContext } from './context.ts'
+import { canariesOf, reportDueMs, type RolloutContext } from './context.ts'
 
 /** Members that enrol within this time of each other took their turns together. */
 export const togetherMs = MINUTE
@@ -27,16 +28,26 @@ export function exposedMembers(context: RolloutContext, run: Run): readonly Repo
   if (!limitsExposure(context)) return []
   const canaries = canariesOf(context)
   const provenMs = Math.max(...canaries.filter(hasPassed).map(({ receivedMs }) => receivedMs))
-  return canaries.filter(
-    (node) =>
-      !hasPassed(node) &&
-      // A member that has withdrawn cannot enrol again, so only its presence shows that it has begun.
-      (!isWithdrawn(node) || runsRelease(context, node)) &&
-      run.departed?.includes(node.hex) !== true &&
-      !isAccepted(context, node) &&
-      // In a queue, the pass of a replacement ends that step.
-      !(context.facts.rollout.rules.turnBy === 'queue' && node.receivedMs + togetherMs < provenMs)
-  )
+  const isQueue = context.facts.rollout.rules.turnBy === 'queue'
+  return canaries.filter((node) => {
+    if (hasPassed(node) || run.departed?.includes(node.hex) || isAccepted(context, node))
+      return false
+    // In a queue, the pass of a replacement ends that step.
+    if (isQueue && node.receivedMs + togetherMs < provenMs) return false
+    if (runsRelease(context, node)) return true
+    return !isWithdrawn(node) && !(isQueue && hasYetToBegin(context, run, node))
+  })
+}
+
+/**
+ * Whether a member on the old version still waits for its handover, as for a hook. One that had
+ * started the release would have announced a late result before its report was due.
+ */
+function hasYetToBegin(context: RolloutContext, run: Run, node: Reporter): boolean {
+  const liveness = livenessOf(context, run, node)
+  if (node.live.seq !== reportSeq.enrolment || liveness === 'vanished') return false
+  const heardMs = context.input.pool.presence.get(node.hex)?.heardMs ?? -Infinity
+  return heardMs > node.receivedMs + reportDueMs(context, checkpoint.success)
 }
 
 /** Whether the signers have widened the rollout since the member began. */

@@ -19,10 +19,10 @@ import { immediateWidth } from '../plan/immediate-plan.ts'
 import { smallWidth } from '../plan/small-steps.ts'
 import { channelReleases } from '../state/release-facts.ts'
 import { channelMembers } from '../state/channel-members.ts'
-import { checkpointMs, type RolloutContext } from './context.ts'
+import { reportDueMs, type RolloutContext } from './context.ts'
 import { isCensusOver, isOffline, isGone, livenessOf } from '../state/liveness.ts'
 import { cached } from '../../base/once.ts'
-import { type Checkpoint, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
+import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { networkRules } from '../../evidence/modes.ts'
 import { MINUTE } from '../../base/units.ts'
 import { responsibilitiesOf } from './responsibility.ts'
@@ -265,12 +265,6 @@ export function finalReportsAwaited(
   )
   if (awaited.length === 0 || good.every(({ live }) => live.seq < reportSeq.closing)) return awaited
   return context.wakeup.reached(lastMs + reportDueMs(context, checkpoint.closing)) ? [] : awaited
-}
-
-/** Time from a node's enrolment until its report for a checkpoint is overdue. */
-export function reportDueMs(context: RolloutContext, at: Checkpoint): number {
-  const { reportMs, migrateMs, startMs, shadowMs } = context.facts.rollout.policy.time
-  return checkpointMs(context, at) + reportMs + migrateMs + startMs + shadowMs
 }
 
 /** Success is an `ok` at the success checkpoint or later. Checkpoint `first` announces a retry or a withdrawal. */

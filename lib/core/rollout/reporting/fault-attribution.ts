@@ -8,12 +8,12 @@ import type { OwnUpgrade } from '../state/input.ts'
 import { type OwnEnrolment, isUnderWay, type Run } from '../state/memory.ts'
 import {
   checkpointMs,
+  reportDueMs,
   type RolloutContext,
   isFailFastStage,
   canariesOf
 } from '../progress/context.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { reportDueMs } from '../progress/small-plan-progress.ts'
 import { countOnlineNodes } from '../progress/presence.ts'
 
 /** Long enough for an early failure to outlast the default `badFor`, or for a slow crash. */

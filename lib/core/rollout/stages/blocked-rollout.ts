@@ -8,6 +8,7 @@ import type { Run } from '../state/memory.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import {
   checkpointMs,
+  reportDueMs,
   isSettled,
   suspensionReason,
   type RolloutContext,
@@ -20,11 +21,7 @@ import { describeAwaitedNodes, namedNodes, type AwaitedNodes } from '../state/no
 import { haveTurnsPassed, nodesYetToUpgrade, stillBaking } from '../progress/presence.ts'
 import { membersAtLimit } from '../progress/exposure.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
-import {
-  finalReportsAwaited,
-  reportDueMs,
-  smallPlanProgress
-} from '../progress/small-plan-progress.ts'
+import { finalReportsAwaited, smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { hasMissedTurn } from './small-plan-queue.ts'
 import { oldEnoughMs } from '../eligibility/min-age.ts'
 import { isCandidateRelease } from '../eligibility/operator-conditions.ts'

@@ -18,12 +18,12 @@ import { updateQueue, hasMissedTurn } from './small-plan-queue.ts'
 import { applySuspension } from './suspension.ts'
 import {
   finalReportsAwaited,
-  reportDueMs,
   smallPlanProgress,
   type SmallPlanProgress
 } from '../progress/small-plan-progress.ts'
 import {
   checkpointMs,
+  reportDueMs,
   isInformed,
   isSettled,
   suspensionReason,

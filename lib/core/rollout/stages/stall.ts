@@ -15,6 +15,7 @@ import {
   authorityCheckInput,
   stageAt,
   checkpointMs,
+  reportDueMs,
   suspensionCause,
   type RolloutContext
 } from '../progress/context.ts'
@@ -26,7 +27,6 @@ import { resourceReasons } from '../progress/resource-hold.ts'
 import { lacksRequiredShadow } from './shadow-phase.ts'
 import {
   finalReportsAwaited,
-  reportDueMs,
   smallPlanProgress,
   type SmallPlanProgress
 } from '../progress/small-plan-progress.ts'

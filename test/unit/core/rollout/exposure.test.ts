@@ -110,6 +110,16 @@ test('a shutdown in good order is remembered after its presence record has expir
   t.alike([fleet.pool.presence.size, started()], [1, 3])
 })
 
+test('members that still wait for their handovers do not count', (t) => {
+  const { fleet, release, started } = inOutage(0, { nodes: 3 })
+  fleet.isInOutage = () => false
+  fleet.run(4 * HOUR, () => {
+    if (started() < 3) for (const node of fleet.starters(release)) node.busyUntilMs = Infinity
+    return fleet.running(release) > 0
+  })
+  t.alike([started(), fleet.running(release)], [3, 1])
+})
+
 test('the pass of a replacement ends the count of its step', (t) => {
   const { fleet, release } = inOutage(0, { nodes: 6, plan: { plan: 'small' } })
   fleet.isInOutage = () => false
