@@ -71,6 +71,8 @@ export const slowFiles: readonly string[] = [
   'test/e2e/histories/wrong-clock.test.ts',
   // histories/estimates and histories/pace.
   'test/e2e/histories/estimates-seeded.test.ts',
+  // rollout/proof and rollout/exposure.
+  'test/e2e/histories/proof.test.ts',
   // histories/words.
   'test/e2e/histories/words-seeds.test.ts',
   // feed/download-routes, fleet/peer-seeding and security/feeds.
