@@ -3,7 +3,7 @@ import { planRules } from '../../../core/evidence/modes.ts'
 import type { RiseView } from '../../../core/problems/rise-details.ts'
 import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
-import { holdOf } from '../../../core/rollout/analysis/analysis.ts'
+import { asksAboutRegression, holdOf } from '../../../core/rollout/analysis/analysis.ts'
 import { abstains, delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
 import { declaredProblem, standstillHold } from '../../../core/rollout/analysis/declared/text.ts'
 import {
@@ -38,6 +38,17 @@ export function rollbackTargets(trustState: TrustState, release: string): readon
     : earlierCopies(trustState, rollback.body).map(({ id }) => toZ32(id))
 }
 
+/**
+ * Whether a question is reported as a hold. Any `widen` lifts a hold, so after one that has not answered
+ * the question, the node reports nothing instead.
+ */
+function blocksByReport({ release, analysis }: Attempt, { controls }: TrustState): boolean {
+  return (
+    asksAboutRegression(analysis) &&
+    !controls.some(({ body }) => body.action === 'widen' && toZ32(body.release) === release)
+  )
+}
+
 /** A finding against a rollback is no failure. It blocks a rollback in stages, and no other. */
 export function analysisFacts(attempt: Attempt, trustState: TrustState): AnalysisFacts {
   const { analysis } = attempt
@@ -46,7 +57,7 @@ export function analysisFacts(attempt: Attempt, trustState: TrustState): Analysi
   const standstill = standstillHold(analysis)
   const facts = {
     release,
-    state: analysis.state,
+    state: blocksByReport(attempt, trustState) ? ('not-measured' as const) : analysis.state,
     hold: holdOf(analysis) ?? standstill,
     hasStandstill: standstill !== null,
     abstains: abstains(analysis),

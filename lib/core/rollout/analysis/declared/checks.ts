@@ -116,6 +116,8 @@ const unjudged = { state: 'pending', isOverdue: false, abstains: false } as cons
 /** What the node knows of the old version. */
 export interface OldVersion {
   readonly blocks: readonly Sample[]
+  /** If it is unproven, those of the last proven version, which give the usual levels. */
+  readonly provenBlocks?: readonly Sample[] | undefined
   readonly movements: Movements
   /** The checks with which it was accepted. */
   readonly checks: DeclaredChecks | null
@@ -162,7 +164,8 @@ export function beginDeclared(
   const levelless = rising.filter((one) => isProgress(one) || !one.isGauge)
   // The old version's history now includes a restart, and perhaps an outage.
   const levels =
-    retried?.readings ?? wanted.flatMap((one) => beginReading(one, old.blocks, settings) ?? [])
+    retried?.readings ??
+    wanted.flatMap((one) => beginReading(one, old.provenBlocks ?? old.blocks, settings) ?? [])
   const readings = withoutMeaninglessLevels(levels, levelless).map((check) => {
     const earlier = old.checks?.readings.find(({ name }) => name === check.name)
     const earlierMs = graceFor(earlierStartSlack * (earlier?.startMs ?? 0))
