@@ -11,7 +11,7 @@ export interface ReleaseCommandFacts {
   readonly isFirstInstall: boolean
   /** The retries of a first install, or the two repeats after an `unknown` error, are not used up. */
   readonly hasRetriesLeft: boolean
-  /** Another member runs its own command or has gone first with this release, and the time for waiting for a lock is not used up. */
+  /** Another member runs its own command or has gone first with this release, and the time for waiting for a lock is not used up. After an error of the command's own, only a member of the same channel counts. */
   readonly mayBeLocked: boolean
   /** A later release may have migrated a shared database. */
   readonly mayBeBehind: boolean
