@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import test from 'brittle'
 import { VERSION } from '../../lib/core/base/package-version.ts'
 import * as surface from '../../lib/index.ts'
+import { repoRoot } from '../support/paths.ts'
 import { readCode } from '../support/sources.ts'
 import { compile, install } from '../support/types/consumer.ts'
 
@@ -164,4 +165,14 @@ test('a consumer compiles against the package without @types/node', async (t) =>
   const bad = compile(folder, consumer.replace('release.label', 'release.colour'))
   t.ok(bad.output.includes('TS2339'), 'a type error is detected')
   t.not(bad.exit, 0)
+})
+
+test("a project for Bare compiles with neither the DOM's types nor Node's", async (t) => {
+  const folder = await t.tmp()
+  install(folder, repoRoot, { lib: ['es2023'] })
+  const source = `import { subscribe } from 'upswell'
+    import { openUpdater } from 'upswell/updater'
+    const options = { network: '', folder: '', signal: { aborted: false } }
+    export const opened = [subscribe(options), openUpdater(options)]`
+  t.is(compile(folder, source).output, '')
 })

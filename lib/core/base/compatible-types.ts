@@ -7,6 +7,12 @@
  */
 export type AddedMembers<T> = { [K in keyof Partial<T>]: T[K] | (T[K] & void) }
 
+/** The runtime's `AbortSignal`. A project for Bare has neither the DOM's types nor Node's. */
+// oxlint-disable-next-line no-restricted-globals -- only its type is read
+export type RuntimeAbortSignal = typeof globalThis extends { AbortSignal: { prototype: infer S } }
+  ? S
+  : { readonly aborted: boolean }
+
 /**
  * DHT nodes, as `HOST:PORT` or objects. The list is checked where it is written. Its entries are read
  * as `any`, because they were only strings before 0.32.0.

@@ -1,4 +1,5 @@
 /** Public types of `connect()`. */
+import type { RuntimeAbortSignal } from '../../core/base/compatible-types.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import type { VoteChoice } from './subscribe-types.ts'
 
@@ -95,7 +96,7 @@ export interface ConnectOptions {
   /** The folder given to `ota-node run --home`. */
   readonly home: string
   /** Closes the link when aborted. */
-  readonly signal?: AbortSignal
+  readonly signal?: RuntimeAbortSignal
 }
 
 /** A connection to the node that runs this program. Only the owner of the home can open it. */

@@ -1,5 +1,9 @@
 /** Public types of `subscribe()`. */
-import type { AddedMembers, BootstrapNodes } from '../../core/base/compatible-types.ts'
+import type {
+  AddedMembers,
+  BootstrapNodes,
+  RuntimeAbortSignal
+} from '../../core/base/compatible-types.ts'
 import type { ParamValue } from '../../core/records/ota-json/types.ts'
 import type { EraPhase } from '../../core/rollout/eras/state-machine.ts'
 
@@ -199,7 +203,7 @@ export type SubscriptionEventOf<T extends SubscriptionEventTag> = Extract<
 export type FailureCause = 'crash' | 'health' | 'migration'
 
 export interface FetchOptions {
-  readonly signal?: AbortSignal
+  readonly signal?: RuntimeAbortSignal
   /** Folders with earlier releases, whose files and chunks need not be fetched again. */
   readonly reuse?: readonly string[]
 }
@@ -360,7 +364,7 @@ export interface SubscribeOptions {
   /** UDP port. Default: any. */
   readonly port?: number
   /** Ends the subscription when aborted. */
-  readonly signal?: AbortSignal
+  readonly signal?: RuntimeAbortSignal
   /** Receives internal log events. */
   readonly log?: (event: string, facts?: object) => void
 }

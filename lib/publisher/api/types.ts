@@ -1,5 +1,5 @@
 /** The types of `upswell/publish`. Ids are z-base-32 text. */
-import type { BootstrapNodes } from '../../core/base/compatible-types.ts'
+import type { BootstrapNodes, RuntimeAbortSignal } from '../../core/base/compatible-types.ts'
 
 export interface PublisherOptions {
   /** A home prepared with `ota-publish init` or `join`. Default: that of `ota-publish`. */
@@ -10,7 +10,7 @@ export interface PublisherOptions {
   readonly decryptWith?: SignOptions
   readonly onEvent?: (event: PublishEvent) => void
   /** Cancels running operations and stops seeding. */
-  readonly signal?: AbortSignal
+  readonly signal?: RuntimeAbortSignal
 }
 
 export interface NetworkOptions {

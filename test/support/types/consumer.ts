@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { repoRoot } from '../paths.ts'
 
 /** Installs the type declarations of the package in `root` into an isolated consumer project. */
-export function install(folder: string, root = repoRoot): void {
+export function install(folder: string, root = repoRoot, settings: object = {}): void {
   const target = join(folder, 'node_modules', 'upswell')
   mkdirSync(join(target, 'dist'), { recursive: true })
   cpSync(join(root, 'package.json'), join(target, 'package.json'))
@@ -19,7 +19,8 @@ export function install(folder: string, root = repoRoot): void {
     types: [],
     strict: true,
     exactOptionalPropertyTypes: true,
-    noEmit: true
+    noEmit: true,
+    ...settings
   }
   writeFileSync(
     join(folder, 'tsconfig.json'),
