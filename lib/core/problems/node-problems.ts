@@ -86,8 +86,10 @@ const healthTexts = new Map([
 ])
 
 function noApp(subject: Subject): Finding | null {
-  const { release, state, reason, faults: { app, plannedSwitch } = {} } = subject.node
+  const { release, state, reason, faults: { app, parts, plannedSwitch } = {} } = subject.node
   if (release === null) return noRelease(subject)
+  // A missing disk is listed itself, and no other version would help.
+  if (parts?.some(({ part }) => part === 'persist') === true) return null
   const isOverdue = app !== undefined && (app.forMs >= graceMs || app.health === 'failing')
   const isReported = state === 'down' || (state === 'unhealthy' && !runsRegression(subject.node))
   if (!isOverdue && !isReported) return null

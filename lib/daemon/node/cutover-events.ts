@@ -6,7 +6,7 @@ import { isLateFirstInstall } from '../../core/cutover/edges/late-first-install.
 import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
 import { isPreparingHandover } from '../../core/cutover/edges/pre-install-check.ts'
 import { isHealthyTrial } from '../../core/cutover/edges/rollback-requests.ts'
-import { uncleanStopsMax } from '../../core/cutover/edges/unclean-stops.ts'
+import { keepsGoingDownInTrial } from '../../core/cutover/edges/unclean-stops.ts'
 import type { Event } from '../../core/cutover/events.ts'
 import { heldReason } from '../../core/cutover/guard/member-failure.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
@@ -165,9 +165,8 @@ function trialEvents(
   trustState: TrustState
 ): readonly Event[] {
   // A node in a trial is busy, so its action is to wait.
-  const keepsGoingDown =
-    state.op?.state === 'trial' && (state.uncleanStops?.count ?? 0) >= uncleanStopsMax
-  const needsFix = keepsGoingDown || (heldReason(state) !== null && state.group?.needsFix === true)
+  const needsFix =
+    keepsGoingDownInTrial(state) || (heldReason(state) !== null && state.group?.needsFix === true)
   if (!about || state.pointer === null || !(needsFix || isHealthyTrial(state))) return []
   const running = state.pointer.release
   const [next, current] = [about, fromZ32(running)].map((id) => findHeldRelease(trustState, id))

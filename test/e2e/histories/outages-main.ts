@@ -1,10 +1,11 @@
 /**
  * Plays many outages of a service:
- * `npm run test:outages -- [--runs N] [--from SEED] [--bad | --incidents | --proof | --words | --events] [--trace] [--hashes]`.
+ * `npm run test:outages -- [--runs N] [--from SEED] [--bad | --incidents | --machines | --proof | --words | --events] [--trace] [--hashes]`.
  */
 import { parseArgs } from 'node:util'
 import { playRandomEvents } from '../../support/core/cutover/random-events.ts'
 import { drawIncidentHistory, playIncident } from '../../support/histories/incident-history.ts'
+import { drawMachineHistory, playMachine } from '../../support/histories/machine-history.ts'
 import { drawOutageHistory, playOutage } from '../../support/histories/outage-history.ts'
 import { drawProofHistory, playProof } from '../../support/histories/proof-history.ts'
 import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
@@ -17,6 +18,7 @@ const { values } = parseArgs({
     from: { type: 'string', default: '1' },
     bad: { type: 'boolean', default: false },
     incidents: { type: 'boolean', default: false },
+    machines: { type: 'boolean', default: false },
     proof: { type: 'boolean', default: false },
     words: { type: 'boolean', default: false },
     events: { type: 'boolean', default: false },
@@ -30,6 +32,7 @@ const hashOf = values.hashes ? hashDecisions() : null
 
 async function play(seed: number): Promise<{ violation: string | null; trace: readonly string[] }> {
   if (values.incidents) return await playIncident(drawIncidentHistory(seed))
+  if (values.machines) return await playMachine(drawMachineHistory(seed))
   if (values.proof) return await playProof(drawProofHistory(seed))
   if (values.words) return await playWords(drawWordsHistory(seed), { logsScreens: values.trace })
   if (!values.events) return await playOutage(drawOutageHistory(seed, quality))
@@ -50,7 +53,7 @@ for (let seed = first; seed < first + runs; seed++) {
   wrong++
   print(violation)
 }
-const hasIncidents = values.incidents || values.proof || values.words
+const hasIncidents = values.incidents || values.machines || values.proof || values.words
 const kind = hasIncidents ? 'incidents' : values.events ? 'runs' : `${quality} releases`
 print(`${wrong} of ${runs} ${kind} ended wrongly`)
 process.exitCode = wrong === 0 && runs > 0 ? 0 : 1

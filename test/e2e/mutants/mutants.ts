@@ -6,6 +6,7 @@ import { estimateMutants } from './estimate-mutants.ts'
 import { formatMutants } from './format-mutants.ts'
 import { groundMutants } from './ground-mutants.ts'
 import { incidentMutants } from './incident-mutants.ts'
+import { machineMutants } from './machine-mutants.ts'
 import type { Mutant, Selector } from './mutant.ts'
 import { outageMutants } from './outage-mutants.ts'
 import { updaterMutants } from './updater-mutants.ts'
@@ -189,6 +190,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   ...outageMutants,
   ...incidentMutants,
+  ...machineMutants,
   ...wordMutants,
   ...formatMutants,
   'lost-unlisted': {

@@ -13,6 +13,7 @@ import { playInputs } from '../../support/histories/inputs/input-world.ts'
 import { checkSlowFleet, slowFleets } from '../../support/histories/stated-times.ts'
 import { drawLyingHistory, playLying } from '../../support/histories/lying-member.ts'
 import { drawProofHistory, playProof } from '../../support/histories/proof-history.ts'
+import { drawMachineHistory, playMachine } from '../../support/histories/machine-history.ts'
 import { playUpdaters } from '../../support/histories/updaters/play.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
@@ -35,6 +36,7 @@ export const searches = {
     (await playInputs(drawInputHistory(seed))).violation?.message ?? null,
   lies: async (seed: number) =>
     (await playLying(drawLyingHistory(seed))).violation?.message ?? null,
+  machines: async (seed: number) => (await playMachine(drawMachineHistory(seed))).violation,
   proof: async (seed: number) => (await playProof(drawProofHistory(seed))).violation,
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
   variables: async (seed: number) => (await playVariables(seed)).violation,

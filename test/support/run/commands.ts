@@ -27,7 +27,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
   'test:wire': { short: '--messages 1000 --untimed' },
   'test:siege': {},
   'test:outages': {
-    full: ['', '--bad --runs 200', '--incidents', '--words'],
+    full: ['', '--bad --runs 200', '--incidents', '--machines --runs 300', '--words'],
     short: '--runs 1',
     isSimulation: true
   },

@@ -31,6 +31,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/core/cutover/decisions.test.ts',
   'test/unit/core/cutover/failed-rollback.test.ts',
   'test/unit/core/cutover/journal.test.ts',
+  'test/unit/core/cutover/unclean-stops.test.ts',
   'test/unit/core/evidence/draws.test.ts',
   'test/unit/core/processes/crash-rate.test.ts',
   'test/unit/core/records/cron-rules.test.ts',

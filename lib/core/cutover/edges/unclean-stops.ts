@@ -99,6 +99,11 @@ function canTestOldVersion(state: CutoverState): boolean {
   return isFree && pending === null && hasTarget && mayRollBackByItself(state)
 }
 
+/** Such a trial may never end by itself, so it must not delay a fix. */
+export function keepsGoingDownInTrial({ op, uncleanStops: stops }: CutoverState): boolean {
+  return op?.state === 'trial' && stops?.release === op.release && stops.count >= uncleanStopsMax
+}
+
 export interface UncleanStopsView {
   /** The stops in a row soon after the start of the installed release. */
   readonly count: number
@@ -107,9 +112,9 @@ export interface UncleanStopsView {
 }
 
 export function uncleanStopsView(state: CutoverState, nowMs: number): UncleanStopsView | null {
-  const { uncleanStops: stops, healthPeriod: period, failedAttempt, op } = state
-  const isRecent = period?.release === stops?.release && nowMs < (period?.installedMs ?? 0) + soonMs
-  const count = isRecent ? (stops?.count ?? 0) : 0
+  const { uncleanStops: stops, healthPeriod: period, failedAttempt, op, pointer } = state
+  const isRecent = nowMs < (period?.installedMs ?? nowMs) + soonMs
+  const count = isRecent && stops?.release === pointer?.release ? (stops?.count ?? 0) : 0
   const isTested = isTestingMachine(state) || (op?.state === 'back' && op.reason === 'machine-down')
   const suspect = isTested ? (failedAttempt?.release ?? null) : null
   return count === 0 && suspect === null ? null : { count, suspect }

@@ -19,9 +19,11 @@ import {
   type DiskRecord
 } from '../../system/persist-disk.ts'
 import { isSystemError } from '../../system/system-errors.ts'
+import type { FailureStore } from '../diagnostics/failure-store.ts'
 import type { HomeContext } from '../spec/installation.ts'
 
 interface PersistDiskDeps extends HomeContext {
+  readonly failures: Pick<FailureStore, 'record' | 'clear'>
   readonly usesPersist: (release: string) => Promise<boolean>
   readonly state: () => CutoverState
   readonly enqueue: (task: () => Promise<void>) => void
@@ -71,6 +73,7 @@ export class PersistDiskMonitor {
     if (command.tag !== 'start' || command.release !== this.#deps.state().pointer?.release)
       return false
     if ((await this.faultOf(command.release)) === null) return false
+    this.#deps.failures.record({ release: command.release, source: 'app', message: this.#text() })
     this.#deferred.set(command.slot, start)
     return true
   }
@@ -145,7 +148,8 @@ export class PersistDiskMonitor {
   }
 
   #onRepaired(): void {
-    const { enqueue, emit, state } = this.#deps
+    const { enqueue, emit, failures, state } = this.#deps
+    if (this.fault !== null) failures.clear(state().pointer?.release ?? '')
     this.#affected = null
     enqueue(async () => {
       const starts = [...this.#deferred.values()]

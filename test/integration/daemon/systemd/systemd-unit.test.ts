@@ -163,3 +163,13 @@ test('the units pass systemd-analyze verify', async (t) => {
   const { stderr } = await promisify(execFile)(program, ['verify', ...paths], { env })
   t.absent(stderr.includes('ota-node@'), stderr)
 })
+
+test('the unit is ordered after the disk of persist/, and does not require it', (t) => {
+  const { text } = serviceUnit({ ...demo, persistMount: '/mnt/my-disk/é 1' })
+  const order = 'After=mnt-my\\x2ddisk-\\xc3\\xa9\\x201.mount\n'
+  t.is(text, expected.replace('ConditionPathExists', `${order}$&`))
+  t.ok(
+    isOutdatedUnit(expected, text) && isOutdatedUnit(text, expected),
+    'either can replace the other'
+  )
+})

@@ -128,6 +128,9 @@ test('a long run or a shutdown ends the row', (t) => {
   t.alike([outcome(nightly.sim), isOnTrial(nightly), nightly.rows], ['new', false, []])
   const machine = onTrial().crash(2, MINUTE).reboot({ isOrderly: true }).crash(2, MINUTE)
   t.alike([outcome(machine.sim), view(machine)?.count], ['new', 2])
+  const starting = onTrial()
+  starting.sim.rules = { start: { [releaseB]: 'silent' } }
+  t.is(view(starting.crash(1, MINUTE))?.count, 1, 'the count shows before the app has started')
 })
 
 test('the node keeps a release that it may not leave, and blames nothing', (t) => {

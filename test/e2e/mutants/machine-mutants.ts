@@ -1,0 +1,31 @@
+/** Faults in what a node does when its machine goes down. */
+import type { Mutant } from './mutant.ts'
+
+const stops = 'core/cutover/edges/unclean-stops.js'
+const suspicion = 'core/cutover/edges/suspected-failure.js'
+
+export const machineMutants: Readonly<Record<string, Mutant>> = {
+  'trial-counts-downtime': {
+    description: 'a trial keeps its deadline over a reboot',
+    edits: [['core/cutover/recover.js', 'Math.ceil(nowMs + leftMs)', 'op.deadline']],
+    search: 'machines'
+  },
+  'reboot-loop': {
+    description: 'a machine that keeps going down never tests the old version',
+    edits: [[stops, 'isMachineTestDue: isCounted &&', 'isMachineTestDue: false &&']],
+    search: 'machines'
+  },
+  'supply-blames-release': {
+    description: 'the old version passes its test although the machine has gone down with it too',
+    edits: [
+      [stops, '(isTesting && hasGoneDown)', 'false'],
+      [suspicion, ' && healthPeriod?.isWorking === true', '']
+    ],
+    search: 'machines'
+  },
+  'late-service-blames-release': {
+    description: 'a failure just after a boot counts against the release on trial',
+    edits: [[suspicion, "op.state === 'trial' && followsBoot(state, nowMs)", 'false']],
+    search: 'machines'
+  }
+}
