@@ -5,7 +5,11 @@ import { released, withKeylessFirst } from '../../support/histories/signing-worl
 
 const timeout = 5 * MINUTE
 
-for (const [name, keyless, fleet] of [['stages', 3, { plan: 'staged', nodes: 12 }]] as const) {
+for (const [name, keyless, fleet] of [
+  ['a queue', 2, { nodes: 5 }],
+  ['a public network', 1, { nodes: 4, network: 'public' }],
+  ['stages', 3, { plan: 'staged', nodes: 12 }]
+] as const) {
   test(`members without keys vouch for nobody in ${name}`, { timeout }, async (t) => {
     for (const isGood of [false, true]) {
       const world = await withKeylessFirst(keyless, { ...fleet, isGood, gapMs: 3 * MINUTE })
@@ -28,3 +32,19 @@ test('a rollout waits for a rise for hours, and goes on after a widen', { timeou
   await world.pass(HOUR)
   t.is((await world.progress()).state, 'completed')
 })
+
+test(
+  'validators that are held back do not follow a member without keys',
+  { timeout },
+  async (t) => {
+    const world = await withKeylessFirst(1, { isGood: true })
+    const validators = world.online.filter(({ name }) => !world.fleet.keyless.includes(name))
+    for (const { node } of validators) void node!.hold()
+    await world.pass(HOUR)
+    t.alike([world.startsMs.size, world.validatorsReached], [1, 0])
+    t.not((await world.progress()).state, 'completed')
+    void validators[0]!.node!.unhold()
+    await world.pass(HOUR)
+    t.alike([world.validatorsReached, (await world.progress()).state], [1, 'completed'])
+  }
+)

@@ -3,7 +3,7 @@
  * `outcome.ts` whose word a machine believes. Neither can complete a rollout that `findProof` refuses.
  */
 import { equal } from '../../base/bytes.ts'
-import { announcesRetry, markOf } from '../../evidence/reports/analysis-mark.ts'
+import { announcesRetry, hasAbstained, markOf } from '../../evidence/reports/analysis-mark.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { DecideInput } from '../state/input.ts'
@@ -65,6 +65,11 @@ export function hasPassed(node: Reporter): boolean {
   if (arm !== 'canary' || conflict || live.result !== 'ok') return false
   const mark = markOf(live)
   return mark !== 'held' && mark !== 'analysing' && !isWithdrawn(node) && !announcesRetry(live)
+}
+
+/** Whether the canary's success also speaks for the members that have yet to upgrade. */
+export function vouches(node: Reporter): boolean {
+  return hasPassed(node) && !hasAbstained(node)
 }
 
 /** A member that the draw has not made a reporter has only its verdict to show its success. */

@@ -5,7 +5,7 @@ import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
-import { hasPassed } from '../outcome/proof.ts'
+import { hasPassed, vouches } from '../outcome/proof.ts'
 import { acceptanceMs, dateOf } from '../state/accepted-failures.ts'
 import { livenessOf } from '../state/liveness.ts'
 import type { Run } from '../state/memory.ts'
@@ -27,7 +27,7 @@ function limitsExposure(context: RolloutContext): boolean {
 export function exposedMembers(context: RolloutContext, run: Run): readonly Reporter[] {
   if (!limitsExposure(context)) return []
   const canaries = canariesOf(context)
-  const provenMs = Math.max(...canaries.filter(hasPassed).map(({ receivedMs }) => receivedMs))
+  const provenMs = Math.max(...canaries.filter(vouches).map(({ receivedMs }) => receivedMs))
   const isQueue = context.facts.rollout.rules.turnBy === 'queue'
   return canaries.filter((node) => {
     if (hasPassed(node) || run.departed?.includes(node.hex) || isAccepted(context, node))

@@ -4,7 +4,7 @@ import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { isAtLimit, type Exposure } from '../../grounds/switch-rule.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
-import { hasPassed } from '../outcome/proof.ts'
+import { vouches } from '../outcome/proof.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import type { Run } from '../state/memory.ts'
@@ -88,7 +88,7 @@ function unpassedStage(
   if (rollout.rules.turnBy === 'queue')
     return { members: exposed, stageSize: smallPlanProgress(context, run).stepSize }
   const isHealthy = (node: Reporter): boolean => !wasBroken(rollout, node)
-  const passed = canariesOf(context).filter(hasPassed)
+  const passed = canariesOf(context).filter(vouches)
   // A hotfix has one node go first, and then all others.
   if (rollout.rules.turnBy === 'half')
     return { members: exposed, stageSize: passed.length > 0 ? Infinity : 1 }

@@ -1,6 +1,6 @@
 /** Sorts the members of a small plan by what they have reported. */
 import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
-import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import { hasAbstained, markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { drawPosition } from '../../evidence/draws.ts'
@@ -117,8 +117,9 @@ function widthOf(
   if (goesByHalves(context, good))
     return immediateWidth(good.length + inFlight.length + waiting.length)
   const { trustsSuccesses: areTrusted } = networkRules(input.pool)
-  const measured = areTrusted ? Math.min(good.length, input.pool.aggregate(facts.hex).measured) : 0
-  return smallWidth(facts.rollout.policy, { good: good.length, measured, areTrusted })
+  const vouching = good.filter((node) => !hasAbstained(node)).length
+  const measured = areTrusted ? Math.min(vouching, input.pool.aggregate(facts.hex).measured) : 0
+  return smallWidth(facts.rollout.policy, { good: vouching, measured, areTrusted })
 }
 
 function goesByHalves({ facts: { rollout } }: RolloutContext, good: readonly Reporter[]): boolean {
@@ -209,7 +210,12 @@ function queueOf(
       lesser.some((other) => isBroken(other) || !isBroken(member)))
   const ready = sorted.filter((member) => !standsBy(member) && !staysLast(member))
   const waiting = [...new Set([...ready, ...sorted])]
-  const required = waiting.filter(({ hex, heldBack }) => !heldBack && !withdrawn.has(hex))
+  // Members that are held back must not take the release as completed on abstentions alone.
+  const good = reporters.filter(hasSucceeded)
+  const needsAll = good.length > 0 && good.every(hasAbstained) && facts.widenTo === 0
+  const required = waiting.filter(
+    ({ hex, heldBack }) => (needsAll || !heldBack) && !withdrawn.has(hex)
+  )
   return { waiting, required, members: order.length, ready, broken }
 }
 

@@ -2,7 +2,7 @@
 import { equal, toHex } from '../../base/bytes.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
-import { hasPassed } from '../outcome/proof.ts'
+import { vouches } from '../outcome/proof.ts'
 import { runningNode } from '../progress/broken-members.ts'
 import {
   canariesOf,
@@ -32,7 +32,7 @@ export function enrolOutOfTurn(
   const own = canaryEnrolment(run)
   const isEnrolled = own !== undefined && (own.isReporter || !own.isFinished || own.isOutOfTurn)
   if (isEnrolled || position.member === null || !isActive(run)) return null
-  if (!hasUpgraded(context) || canariesOf(context).some(hasPassed) || isTurnLeft(context, run))
+  if (!hasUpgraded(context) || canariesOf(context).some(vouches) || isTurnLeft(context, run))
     return null
   const { stagePlan, rules } = context.facts.rollout
   const stage = rules.hasStages ? (position.stage ?? stagePlan.list.length) : run.stage
@@ -69,7 +69,8 @@ function isTurnLeft(context: RolloutContext, run: Run): boolean {
     const { required, inFlight, retrying } = smallPlanProgress(context, run)
     // A canary that has yet to begin would give way to this node.
     const beginning = [...inFlight, ...retrying].filter((node) => !runsRelease(context, node))
-    return [...required, ...beginning].some(({ hex }) => hex !== ownKey)
+    const expected = required.filter(({ heldBack }) => !heldBack)
+    return [...expected, ...beginning].some(({ hex }) => hex !== ownKey)
   }
   return members.some((member) => {
     const { hex, running } = runningNode(context, member)
