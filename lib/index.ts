@@ -18,8 +18,6 @@ export type {
   FailureCause,
   FetchOptions,
   Freshness,
-  Incompatibility,
-  Notices,
   OwnStore,
   OwnSwarm,
   PeerInfo,
