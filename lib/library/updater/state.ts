@@ -16,6 +16,8 @@ export interface StoredVersion {
   readonly channel?: string | undefined
   /** A run of it has ended well. */
   readonly hasRun?: boolean | undefined
+  /** It has failed here before, and has been downloaded for another attempt. */
+  readonly isRetry?: boolean | undefined
   /** The starts of its trial that were interrupted. */
   readonly interruptions?: number | undefined
   /** At the last check, the version before it was below a floor or could not read its data. */
@@ -90,6 +92,7 @@ const version = json.nullable(
     notes: ['notes', json.optional(json.string)],
     channel: ['channel', json.optional(json.string)],
     hasRun: ['hasRun', json.optional(json.boolean)],
+    isRetry: ['isRetry', json.optional(json.boolean)],
     interruptions: ['interruptions', json.optional(json.count)],
     isReturnBarred: ['isReturnBarred', json.optional(json.boolean)]
   })
@@ -152,7 +155,8 @@ export function afterStart(state: UpdaterState): UpdaterState {
   if (staged === null) return isOnTrial(state) ? { ...state, starts: state.starts + 1 } : state
   const previous = lastConfirmed(state)
   const started = { starts: 1, streak: undefined, rollback: null }
-  return { ...state, ...started, current: staged, previous, staged: null }
+  const isRetry = state.failures.some(({ release }) => release === staged.id) || undefined
+  return { ...state, ...started, current: { ...staged, isRetry }, previous, staged: null }
 }
 
 interface Judged {
@@ -297,7 +301,11 @@ export function afterFailure(
   const { ground } = findGround({ to: 'previous', isBarred, isAppDown: !isRegression })
   if (ground === null) return failed
   return afterRollback(
-    { ...failed, current: { ...current, confirmedMs: null, interruptions: undefined }, starts: 0 },
+    {
+      ...failed,
+      current: { ...current, confirmedMs: null, interruptions: undefined, isRetry: undefined },
+      starts: 0
+    },
     hasBundled
   )
 }
@@ -314,7 +322,10 @@ export function withoutMissing(state: UpdaterState, folders: readonly string[]):
 export function needsRepair(state: UpdaterState): boolean {
   const { current, staged, starts, failures, streak } = state
   if (staged !== null) return false
-  const hasFailed = isOnTrial(state) && failures.some(({ release }) => release === current?.id)
+  const hasFailed =
+    isOnTrial(state) &&
+    current?.isRetry !== true &&
+    failures.some(({ release }) => release === current?.id)
   return (
     (hasFailed && starts === 0 && current?.interruptions === undefined) ||
     (streak?.crashes ?? 0) >= streakMax - 1
