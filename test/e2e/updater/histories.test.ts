@@ -9,7 +9,8 @@ import { playUpdaters } from '../../support/histories/updaters/play.ts'
 const timeout = 10 * MINUTE
 
 test('after the last fault, every updater reaches the release', { timeout }, async (t) => {
-  for (const seed of [1, 2]) t.is((await playUpdaters(seed)).violation, null, `seed ${seed}`)
+  for (const seed of [1, 2, 20_016])
+    t.is((await playUpdaters(seed)).violation, null, `seed ${seed}`)
 })
 
 test('a full disk delays a switch, and does not end the program', { timeout }, async (t) => {

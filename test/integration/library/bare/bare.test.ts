@@ -62,8 +62,9 @@ test('the updater installs a release, patches it and reports', socketTimeout, as
   const installed = await runScript(project, source)
   t.alike(installed.lines, ['chunks', '1.0.1', 'v1'], installed.stderr)
 
-  // So much new text is decompressed as a stream.
-  const grown = { ...files(2), 'ota.json': dataJson(), 'new.txt': prose(2_200_000, 3) }
+  // So much new text is decompressed as a stream. `requires.node` does not apply on Bare.
+  const needsNode = dataJson({ requires: { node: '>=99' } })
+  const grown = { ...files(2), 'ota.json': needsNode, 'new.txt': prose(2_200_000, 3) }
   const second = await release(project, grown, [first])
   const fields = { policy: longBakePolicy, supersedes: one.id }
   const two = await publisher.releaseWithPatches(2, second, fields)
