@@ -16,7 +16,7 @@ export type ProofAction = 'leave' | 'vanish' | 'revoke' | 'widen' | 'resume'
 
 export interface ProofHistory extends OutageHistory {
   readonly flaw: ReleaseFlaw
-  /** How many members get `apply --now`, one after the other. They wait for their operators. */
+  /** How many members get `apply --now`, one after the other. */
   readonly appliers: number
   readonly applyGapMs: number
   readonly steps: readonly { readonly action: ProofAction; readonly afterMs: number }[]
@@ -93,7 +93,11 @@ export class ProofWorld extends ServiceWorld {
 
   override onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void {
     super.onEvent(server, event, facts)
-    if (this.checker.find(facts['release'])?.seq === 2) this.rules.onEvent(server, event, facts)
+    if (this.checker.find(facts['release'])?.seq !== 2) return
+    this.rules.onEvent(server, event, facts)
+    // Each attempt needs an approval.
+    if (event === 'analysis' && facts['state'] === 'retrying' && this.appliers.has(server))
+      this.network.clock.after(SECOND, () => this.#apply(server, { now: false }))
   }
 
   override async pass(ms: number): Promise<void> {
@@ -110,19 +114,25 @@ export class ProofWorld extends ServiceWorld {
     network.gridMs = 0
   }
 
-  /** The operators hold their nodes, so that none takes a turn before its command. */
+  /** After its first install, an applier waits for its operator, so that it takes no turn. */
+  override async join(): Promise<void> {
+    await super.join()
+    if (this.appliers.size >= this.history.appliers) return
+    const server = this.online.at(-1)!
+    this.appliers.add(server)
+    await this.passUntil(() => server.runs !== null, HOUR)
+    await server.stop(true)
+    ;(server.app as OutageApp).powerOff()
+    server.wishes.settings = { level: 'stage' }
+    await server.boot()
+  }
+
   override async beginRollout(): Promise<void> {
-    const { appliers, applyGapMs } = this.history
-    this.team.onSign = ({ seq }) => {
-      for (const server of seq === 2 ? this.online.slice(0, appliers) : []) {
-        this.appliers.add(server)
-        server.node!.hold().catch((error: unknown) => this.onFatal(error))
-      }
-    }
     await super.beginRollout()
+    await this.pass(5 * SECOND)
     for (const server of this.appliers) {
-      await this.pass(Math.max(applyGapMs, server === this.online[0] ? 5 * SECOND : 0))
-      this.#applyNow(server).catch((error: unknown) => isOtaError(error) || this.onFatal(error))
+      await this.pass(this.history.applyGapMs)
+      this.#apply(server, { now: true })
     }
   }
 
@@ -142,10 +152,14 @@ export class ProofWorld extends ServiceWorld {
 
   protected override setDown(): void {}
 
-  async #applyNow({ node, name }: Server): Promise<void> {
-    this.log(`${name} gets apply --now`)
-    const applying = node!.apply(this.checker.releases[1]!.name, { now: true, skipWindow: false })
-    await Promise.all([applying, node!.unhold()])
+  /** The node refuses if the release has been halted meanwhile. */
+  #apply({ name, node }: Server, { now }: { readonly now: boolean }): void {
+    this.log(`${name} gets apply${now ? ' --now' : ''}`)
+    node
+      ?.apply(this.checker.releases[1]!.name, { now, skipWindow: false })
+      .catch((error: unknown) =>
+        isOtaError(error) ? this.log(`apply answers ${error.code}`) : this.onFatal(error)
+      )
   }
 }
 

@@ -5,7 +5,7 @@ import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { isInformed, type RolloutContext } from '../progress/context.ts'
-import { hasTried } from '../progress/own-attempt.ts'
+import { canaryEnrolment, hasTried } from '../progress/own-attempt.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { includesId } from '../state/input.ts'
@@ -35,6 +35,8 @@ function mayHaveBeenReplaced(context: RolloutContext): boolean {
 function hasOtherCanary(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   if (facts.rollout.rules.admitsEveryNode) return false
+  // Its operator has chosen the release, whatever other nodes run.
+  if (canaryEnrolment(run)?.isOutOfTurn === true) return false
   const { good, inFlight, retrying, silent } = smallPlanProgress(context, run)
   const { running, bootedMs = -Infinity } = input.node
   const ownKey = toHex(input.self.nodeKey)

@@ -88,6 +88,18 @@ test('after a success, apply --now on the other members still ends the rollout a
   t.alike(fleet.phases(release), ['completed'])
 })
 
+test('a member that reboots after apply --now does not give way to another', (t) => {
+  const fleet = new PresentFleet({ nodes: 2 })
+  const release = fleet.release(2, fleet.plan())
+  applyNow(fleet, fleet.nodes, release)
+  fleet.run(2 * MINUTE)
+  // The daemon forgets the command once the release is installed.
+  const { self, node, ...input } = fleet.inputOf(fleet.nodes[0]!)
+  const booted = { self: { ...self, appliedNow: [] }, node: { ...node, bootedMs: fleet.nowMs } }
+  t.is(fleet.pool.aggregate(toHex(release)).n, 2)
+  t.absent(fleet.decide({ ...input, ...booted }).hasOtherCanary)
+})
+
 test('a release that was applied while it was queued is not in service', (t) => {
   const fleet = new PresentFleet({ nodes: 1 })
   fleet.isInOutage = () => true
