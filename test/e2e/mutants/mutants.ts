@@ -116,7 +116,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   retry: {
     description: 'a failed first install is not tried again',
-    edits: [['core/cutover/quarantine.js', 'pointer === null && !isLasting(code)', 'false']],
+    edits: [['core/cutover/quarantine.js', 'isFirstInstall && !isLasting(code)', 'false']],
     suits: inOrder(releases, ['join-without-variable'])
   },
   alarm: {

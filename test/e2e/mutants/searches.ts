@@ -14,7 +14,7 @@ import { checkSlowFleet, slowFleets } from '../../support/histories/stated-times
 import { drawLyingHistory, playLying } from '../../support/histories/lying-member.ts'
 import { drawProofHistory, playProof } from '../../support/histories/proof-history.ts'
 import { drawMachineHistory, playMachine } from '../../support/histories/machine-history.ts'
-import { playUpdaters } from '../../support/histories/updaters/play.ts'
+import { lastSeedWithoutQuits, playUpdaters } from '../../support/histories/updaters/play.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
 import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
@@ -38,6 +38,7 @@ export const searches = {
     (await playLying(drawLyingHistory(seed))).violation?.message ?? null,
   machines: async (seed: number) => (await playMachine(drawMachineHistory(seed))).violation,
   proof: async (seed: number) => (await playProof(drawProofHistory(seed))).violation,
+  quits: async (seed: number) => (await playUpdaters(lastSeedWithoutQuits + seed)).violation,
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
   variables: async (seed: number) => (await playVariables(seed)).violation,
   verify: async (seed: number) => playVerify(seed),

@@ -21,6 +21,26 @@ export const updaterMutants: Readonly<Record<string, Mutant>> = {
     ],
     search: 'updaters'
   },
+  'updater-requires': {
+    description: "an installation ignores a release's requirements",
+    edits: [['core/records/ota-json/requirements.js', '!isAtLeast(has, needs)', 'false']],
+    search: 'quits'
+  },
+  'updater-logout': {
+    description: 'an interrupted trial fails at once',
+    edits: [[`${updater}/state.js`, 'isTrial && isQuit', 'false']],
+    search: 'quits'
+  },
+  'updater-quit': {
+    description: 'a quit is not heard after a run that has vanished',
+    edits: [[`${updater}/run-watch.js`, '(state.streak?.crashes ?? 0) > 0', 'false']],
+    search: 'quits'
+  },
+  'updater-retry': {
+    description: 'a failed release is never tried again',
+    edits: [['library/subscribe/subscription-node.js', 'this.#liftQuarantines(nowMs);', '']],
+    search: 'quits'
+  },
   'updater-crashes': {
     description: 'crashes are never counted',
     edits: [
