@@ -412,6 +412,9 @@ function delayClauses(
   const members = awaitedMembers(rollout)
   const limited = members && `under handover.maxUnavailable, it waits for ${members}`
   const obstacle = held ?? describeRetry(rollout) ?? limited
+  // Nodes that had withdrawn go on before their reports show that.
+  if (state === 'filling' && rollout.view.phase === 'stalled' && awaitedNodes?.action === 'recover')
+    return clauses('note', obstacle)
   if (obstacle !== null || awaitedNodes === undefined)
     return [...own, ...clauses('note', obstacle ?? awaited)]
   const isTurn = awaitedNodes.action === 'upgrade' || awaitedNodes.action === 'report'

@@ -1,6 +1,6 @@
 /** What people read about a cluster whose members are away, or wait for a block height. */
 import test from 'brittle'
-import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { OtaJson } from '../../../lib/core/records/ota-json/types.ts'
 import { endingAdvice } from '../../../lib/publisher/dashboard/page/wording.ts'
 import { reviewGroups } from '../../../lib/publisher/review/group-review.ts'
@@ -80,7 +80,7 @@ test(
 const alarming = /\b(blocked|stalled|abort|revoke|repair|cannot run|PROBLEM)\b.*| left\b.*/
 
 for (const [servers, isStaged, waitMs] of [
-  [3, false, DAY],
+  [3, false, 3 * HOUR],
   [10, true, HOUR]
 ] as const) {
   test(
@@ -109,6 +109,10 @@ for (const [servers, isStaged, waitMs] of [
       for (let second = 0; second < 180 && !world.online.some(isUpgraded); second += 2) {
         await check()
         await world.pass(2 * SECOND)
+      }
+      for (let second = 0; second < 60; second += 3) {
+        t.is(/\bstalled|abort|cannot run/.exec((await read()).text)?.[0], undefined)
+        await world.pass(3 * SECOND)
       }
       await world.pass(30 * MINUTE)
       t.ok(world.online.every(isUpgraded))

@@ -145,7 +145,7 @@ export async function followValidatorsGuide(community: Community): Promise<void>
   const release = async (version: string, keys: string, exitCode: number): Promise<string> => {
     writeBuild(ana, version, keys)
     const output = await ana.run(`${example.command} --timeout 3h${flags}`, exitCode)
-    assert.ok(matchesOutput(output, asExcerpt(example.expected)), output)
+    assert.ok(matchesOutput(output, asExcerpt(example.expected)), output.slice(0, 3_000))
     log(`${version} has ended with exit code ${exitCode}`)
     return output
   }
