@@ -403,7 +403,7 @@ async function apply(node: Node, args: Args): Promise<object> {
   }
   const { release, waits } = await node.apply(args['release'] ?? '', options)
   const start = options.now
-    ? `${waits === null ? 'starts now,' : 'will start'} ahead of its turn; the result is not reported to the fleet`
+    ? `${waits === null ? 'starts now,' : 'will start'} ahead of its turn; its result counts only if no member is left to take a turn`
     : 'starts here when its turn comes'
   const suffix = waits === null ? '' : `; still waiting: ${waits}`
   return { release, waits, message: `${shortId(release)} ${start}${suffix}` }

@@ -27,7 +27,14 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
   'test:wire': { short: '--messages 1000 --untimed' },
   'test:siege': {},
   'test:outages': {
-    full: ['', '--bad --runs 200', '--incidents', '--machines --runs 300', '--words'],
+    full: [
+      '',
+      '--bad --runs 200',
+      '--incidents',
+      '--proof --runs 300',
+      '--machines --runs 300',
+      '--words'
+    ],
     short: '--runs 1',
     isSimulation: true
   },
