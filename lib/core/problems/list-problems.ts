@@ -7,6 +7,7 @@ import {
   type TrustFacts
 } from './facts.ts'
 import { errorRates } from './error-rates.ts'
+import { withOtherCopyFirst } from './machine-problems.ts'
 import { nodeProblems } from './node-problems.ts'
 import { withOutage } from './outage-problem.ts'
 import { remedy } from './remedy.ts'
@@ -32,7 +33,12 @@ export function listProblems(
         isLocal,
         failsOnlyOldVersion
       }))
-      return withOutage(subjects.map((subject) => ({ subject, problems: nodeProblems(subject) })))
+      return withOutage(
+        subjects.map((subject) => ({
+          subject,
+          problems: nodeProblems(subject).map((problem) => withOtherCopyFirst(subject, problem))
+        }))
+      )
     })
     .concat(trust === undefined ? [] : trustProblems(trust), silent)
     .toSorted(

@@ -3,6 +3,7 @@ import { formatDuration } from '../base/quantities.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../base/units.ts'
 import { probeFault, type PartFault } from '../records/node-faults.ts'
 import { onNode, type Subject } from './remedies.ts'
+import type { Remedy } from './remedy.ts'
 import type { Problem } from './types.ts'
 
 type Finding = Omit<Problem, 'channel' | 'node'>
@@ -71,11 +72,19 @@ function otherInstance(subject: Subject, fault: PartFault): Finding {
     release: null,
     text: `${describePart(fault)}; it keeps the app running, but vouches for no release, and starts no workers if the handover is exclusive`,
     figure: null,
-    remedies: [
-      onNode(subject, 'to stop the other copy, find its process', { kind: 'list-ports' }),
-      onNode(subject, purpose, { kind: 'node-listen', listener })
-    ]
+    remedies: [stopOtherCopy(subject), onNode(subject, purpose, { kind: 'node-listen', listener })]
   }
+}
+
+function stopOtherCopy(subject: Subject): Remedy {
+  return onNode(subject, 'to stop the other copy, find its process', { kind: 'list-ports' })
+}
+
+/** An app that another instance keeps from its port fails, and that problem is listed first. */
+export function withOtherCopyFirst(subject: Subject, problem: Problem): Problem {
+  const isCause = probeFault(subject.node.faults?.parts) !== undefined
+  if (!isCause || (problem.kind !== 'no-app' && problem.kind !== 'failed')) return problem
+  return { ...problem, remedies: [stopOtherCopy(subject), ...problem.remedies] }
 }
 
 export function describePart({ part, number, code }: PartFault): string {

@@ -79,7 +79,7 @@ export function findHolder(
 }
 
 /** Whether the app accepts TCP connections on any port. */
-function listensItself(own: OwnProcesses): boolean {
+export function listensItself(own: OwnProcesses): boolean {
   const listeners = readListenersQuickly()
   return [...own.all()].some((pid) => holds(pid, listeners) === true)
 }

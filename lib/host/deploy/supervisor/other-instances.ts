@@ -3,7 +3,7 @@ import { SECOND } from '../../../core/base/units.ts'
 import type { PartFault } from '../../../core/records/node-faults.ts'
 import type { Probe } from '../../../core/records/ota-json/probes.ts'
 import { splitAddress } from '../../launcher/listening-sockets.ts'
-import { findHolder, listenersAt, ownProcesses } from '../../launcher/port-owner.ts'
+import { findHolder, listenersAt, listensItself, ownProcesses } from '../../launcher/port-owner.ts'
 import type { HomeContext } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 
@@ -39,28 +39,41 @@ export class OtherInstances {
     const probed = probedAddresses(spec, addresses)
     for (const [address, name] of this.#found)
       if (probed.get(name) !== address) this.#found.delete(address)
-    const checks = new Map<string, { sockets: string; atMs: number; hasPassed: boolean }>()
+    const lateMs = this.#deps.clock.steadyMs() + spec.startTimeoutMs
+    const checks = new Map<string, { sockets: string | null; atMs: number; hasPassed: boolean }>()
     return (probe, hasPassed) => {
       const [name = ''] = probedEntry(probe, addresses)
       const address = probed.get(name)
       if (address === undefined) return false
       const [last, atMs] = [checks.get(name), this.#deps.clock.steadyMs()]
       // A port that keeps answering has kept its owner.
-      const isSettled = hasPassed && !this.#found.has(address)
-      if (last?.hasPassed !== hasPassed || (!isSettled && atMs - last.atMs >= recheckMs))
-        checks.set(name, { sockets: this.#check(name, address, last?.sockets), atMs, hasPassed })
+      const isSettled = hasPassed && !this.#found.has(address) && last?.sockets !== null
+      if (last?.hasPassed !== hasPassed || (!isSettled && atMs - last.atMs >= recheckMs)) {
+        const sockets = this.#check(name, address, last?.sockets, atMs >= lateMs)
+        checks.set(name, { sockets, atMs, hasPassed })
+      }
       return this.#found.has(address)
     }
   }
 
-  /** Returns a key of the sockets at the address. Their owner is looked up only if that is new. */
-  #check(name: string, address: string, known: string | undefined): string {
+  /**
+   * Returns a key of the sockets at the address. Their owner is looked up only if that is new. Null if
+   * it is too early to tell, because a script may have yet to start the app's program.
+   */
+  #check(
+    name: string,
+    address: string,
+    known: string | null | undefined,
+    isLate: boolean
+  ): string | null {
     const { home, log } = this.#deps
     const listeners = listenersAt(address)
     const sockets = listeners.map(({ socket }) => socket).join()
     if (sockets === '' || sockets === known) return sockets
-    if (findHolder(listeners, ownProcesses(join(home.run, 'pids'))) !== 'instance')
-      this.#found.delete(address)
+    const own = ownProcesses(join(home.run, 'pids'))
+    const holder = findHolder(listeners, own)
+    if (holder === 'unknown' && !isLate && !listensItself(own)) return null
+    if (holder !== 'instance') this.#found.delete(address)
     else if (!this.#found.has(address)) {
       this.#found.set(address, name)
       const text = `another instance of the program answers at ${address}, so this node cannot probe its app; stop that copy, or if both should run, pass the app's own address with --listen ${name}=tcp:HOST:PORT`

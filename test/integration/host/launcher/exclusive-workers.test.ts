@@ -198,6 +198,8 @@ test('no worker starts while another copy answers the probes', options, async (t
     go()
     await sleep(2_500)
     t.absent(hasSigned(), `${path}, beside ${other}`)
+    if (other === 'node.cjs')
+      await waitFor('the daemon to name it', () => rig.processes.otherInstances.faults.length > 0)
     copy.kill()
     await waitFor('the worker, once the app has its port', hasSigned)
   }

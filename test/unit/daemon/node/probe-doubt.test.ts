@@ -2,8 +2,9 @@
 import test from 'brittle'
 import { HOUR, SECOND } from '../../../../lib/core/base/units.ts'
 import { withdrawal } from '../../../../lib/core/evidence/reports/reporter.ts'
-import { partsFault } from '../../../../lib/core/problems/machine-problems.ts'
+import { partsFault, withOtherCopyFirst } from '../../../../lib/core/problems/machine-problems.ts'
 import type { Subject } from '../../../../lib/core/problems/remedies.ts'
+import type { Problem } from '../../../../lib/core/problems/types.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { withProbeDoubt } from '../../../../lib/daemon/node/probe-doubt.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
@@ -58,4 +59,11 @@ test('the first hint is to stop the other copy, and the second to name another p
   const [first, second] = (partsFault(subject)?.remedies ?? []).map((one) => JSON.stringify(one))
   t.ok(first?.includes('to stop the other copy'), first)
   t.ok(second?.includes('--listen'), second)
+  const crashing = { kind: 'no-app', remedies: [] } as unknown as Problem
+  t.is(
+    JSON.stringify(withOtherCopyFirst(subject, crashing).remedies[0]),
+    first,
+    'also in a crash loop'
+  )
+  t.is(withOtherCopyFirst({ node: {} } as Subject, crashing), crashing)
 })
