@@ -1,10 +1,16 @@
-import { PPM } from '../../core/base/units.ts'
+import { PPM, SECOND } from '../../core/base/units.ts'
 import {
   asksAboutRegression,
   usesSplit,
   type Precedent
 } from '../../core/rollout/analysis/analysis.ts'
-import { baselineOf, blockMs, blocksPerRelease } from '../../core/rollout/analysis/baseline.ts'
+import {
+  baselineOf,
+  blockMs,
+  blocksPerRelease,
+  recordSample,
+  type History
+} from '../../core/rollout/analysis/baseline.ts'
 import {
   emptyCanary,
   followInstallation,
@@ -32,6 +38,8 @@ export interface AnalysisEvent {
 
 /** Ends an attempt that requires data and never gets enough. */
 const windowsMax = 10_000
+/** How often an idle node reads its counters. */
+const readingMs = 30 * SECOND
 const [release, previous] = ['new', 'old']
 /** What a `verify` command would find cannot be modelled, so it passes within a window. */
 const verifyPass = { failure: null, hasOwnCommand: true }
@@ -144,10 +152,18 @@ export class SimulatedAnalysis {
     const attempt = this.#attempt
     if (attempt?.analysis.state === 'retrying') return { ...emptyCanary, attempt }
     const routes = this.#workload({ isNew: false, ageMs: Infinity, sinceUpgradeMs: -1 })
-    const history = Array.from({ length: blocksPerRelease }, (_, i) => {
+    let history: History = Array.from({ length: blocksPerRelease - 1 }, (_, i) => {
       const fromMs = nowMs - (blocksPerRelease - i) * blockMs
       return { release: previous, fromMs, sample: this.#traffic.sample(fromMs, blockMs, routes) }
     })
+    // As on a node, the last block shows whether an incident still goes on.
+    for (let fromMs = nowMs - blockMs; fromMs < nowMs; fromMs += readingMs)
+      history = recordSample(
+        history,
+        previous,
+        this.#traffic.sample(fromMs, readingMs, routes),
+        fromMs
+      )
     return { ...emptyCanary, history, attempt }
   }
 }

@@ -52,7 +52,7 @@ export function modelRollout(
       .toSorted((a, b) => a - b)[failuresToHalt - 1] ?? Infinity
   let [nowMs, stage] = [releaseMs, 0]
   for (const size of stepSizes(policy, random)) {
-    if (haltMs() <= nowMs) break
+    if (haltMs() <= nowMs || nodes.some(isAsking)) break
     stage++
     const states = new Set(nodes.flat().map(({ state }) => state))
     const isFirstStage = !states.has('passed')
@@ -67,7 +67,7 @@ export function modelRollout(
   }
   const isHalted = haltMs() < Infinity
   return {
-    ending: isHalted ? 'halted' : 'completed',
+    ending: isHalted ? 'halted' : nodes.some(isAsking) ? 'blocked' : 'completed',
     stage,
     exposed: nodes.length,
     minutes: Math.round(((isHalted ? haltMs() : nowMs) - releaseMs) / MINUTE),
@@ -95,6 +95,11 @@ function allAttempts(
     events.push(...node.attempt(last.atMs + retryDelayMs, precedent))
   }
   return events
+}
+
+/** The node has kept a release that regressed, and no signer answers. */
+function isAsking(events: readonly AnalysisEvent[]): boolean {
+  return events.at(-1)?.state === 'measuring'
 }
 
 function firstResultMs(events: readonly AnalysisEvent[]): number {

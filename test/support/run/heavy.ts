@@ -37,6 +37,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/core/records/cron-rules.test.ts',
   'test/unit/core/records/ota-schema.test.ts',
   'test/unit/core/records/strict-decoding.test.ts',
+  'test/unit/core/rollout/analysis/client-verdicts.test.ts',
   'test/unit/core/rollout/analysis/error-output.test.ts',
   'test/unit/core/rollout/auto-plan.test.ts',
   'test/unit/core/rollout/control-reports.test.ts',

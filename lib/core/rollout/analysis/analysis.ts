@@ -51,8 +51,11 @@ export interface ReplacedVersion {
   readonly isProven: boolean
   /** Whether it printed far more errors than the last proven version. */
   readonly hasPrintedMore: boolean
-  /** The release's own recent requests. */
+  /** The baseline once the incident has ended. */
+  readonly usual: Sample
+  /** The release's own recent requests, and the latest of them while those fail far less. */
   readonly since: Tally
+  readonly drop: Tally
 }
 
 export interface Analysis extends Precedent {

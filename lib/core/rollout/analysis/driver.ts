@@ -210,7 +210,12 @@ function beginAttempt(
     verifies,
     declared: declaration && beginDeclared(declaration, old, retried?.declared ?? null, settings),
     earlierFaults: earlierFaultsOf(atBeginning, reference, settings),
-    replaced: replacedVersion(canary, upgrade.previous, now.present, proven),
+    replaced: replacedVersion(
+      canary,
+      upgrade.previous,
+      { before: now.present, usual: then.usual },
+      proven
+    ),
     resources,
     oldWorkers: beginOldWorkerCheck(worked),
     activity: beginActivityCheck(worked, settings),
@@ -263,22 +268,16 @@ export function observeTraffic(
   window: JudgedWindow,
   settings: AnalysisSettings
 ): Attempt {
-  const counted = countRequests(attempt, window)
+  const sample = window.samples.get(attempt.release)
+  const counted =
+    sample === undefined || attempt.analysis.replaced === undefined
+      ? attempt
+      : { ...attempt, analysis: withRequests(attempt.analysis, sample, settings) }
   const context = withOldVersion(window.context, counted.analysis, settings)
   const next = runChecks(counted, { ...window, context }, withoutIgnoredSignals(settings, context))
   const followed = followOutage(next.analysis, settings, context)
   const analysis = followQuestion(attempt.analysis, followed, window, settings)
   return analysis === next.analysis ? next : { ...next, analysis }
-}
-
-function countRequests(attempt: Attempt, { samples }: TrafficWindow): Attempt {
-  const { release, analysis } = attempt
-  const sample = samples.get(release)
-  if (analysis.replaced === undefined || sample === undefined) return attempt
-  return {
-    ...attempt,
-    analysis: { ...analysis, replaced: withRequests(analysis.replaced, sample) }
-  }
 }
 
 /** The signals of a baseline are cached by the identity of the settings. */

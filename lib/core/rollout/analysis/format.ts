@@ -172,11 +172,15 @@ const question = json.struct({
 
 const regression = json.struct({ signal: json.string, route: json.nullable(json.string) })
 
+const tally = json.struct({ failed: json.number, requests: json.number })
+
 const replaced = json.struct({
   before: sample,
   isProven: json.boolean,
   hasPrintedMore: json.boolean,
-  since: json.struct({ failed: json.number, requests: json.number })
+  usual: sample,
+  since: tally,
+  drop: tally
 })
 
 const keptBaseline = json.struct({

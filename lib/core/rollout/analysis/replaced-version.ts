@@ -6,12 +6,13 @@ import type { Analysis, ReplacedVersion } from './analysis.ts'
 import { latestOf, partsOf, samplesOf, type History } from './baseline.ts'
 import { outputSignal } from './error-output.ts'
 import { printsMore, type Histories, type KeptBaseline } from './kept-baseline.ts'
+import { compareWithBaseline } from './measuring.ts'
 import { allRequests, isUserRoute, lostOf, sumRoutes, tallyOf } from './routes.ts'
 import { emptyRoute, requestsOf, routeMsOf, type Sample } from './sample.ts'
 import { isBeyondLimit } from './sequential-test.ts'
 import { regressedSignal } from './split.ts'
 import { survey } from './survey.ts'
-import { addTallies, isAbove, noTally, outageShare, type Tally } from './usual.ts'
+import { addTallies, failsFarLess, isAbove, noTally, outageShare, type Tally } from './usual.ts'
 
 /** Staying is the safer error, so a small difference is enough. */
 const worseLimits = { factor: 1.25, evidence: 3 }
@@ -24,13 +25,13 @@ const latestRequests = 200
 export function replacedVersion(
   { history, usage }: Histories,
   previous: string,
-  before: Sample,
+  { before, usual }: Pick<ReplacedVersion, 'before' | 'usual'>,
   proven: KeptBaseline | null
 ): ReplacedVersion | undefined {
-  const known = { before, since: noTally }
+  const known = { before, usual, since: noTally, drop: noTally }
   if (proven !== null) {
-    const usual = samplesOf(proven.usage, proven.previous)
-    const hasPrintedMore = printsMore(usual, samplesOf(usage, previous).slice(-2))
+    const earlier = samplesOf(proven.usage, proven.previous)
+    const hasPrintedMore = printsMore(earlier, samplesOf(usage, previous).slice(-2))
     return { ...known, isProven: false, hasPrintedMore }
   }
   const isFailing = before.requests >= minRequests && lostTally(before, true).failed > 0
@@ -79,12 +80,36 @@ function lostTally(sample: Sample, isProven: boolean): Tally {
   }, noTally)
 }
 
-/** Adds a window of the release. */
-export function withRequests(replaced: ReplacedVersion, sample: Sample): ReplacedVersion {
-  const { since, isProven } = replaced
-  const kept = Math.min(1, recentRequests / Math.max(1, since.requests))
-  const aged = { failed: kept * since.failed, requests: kept * since.requests }
-  return { ...replaced, since: addTallies(aged, lostTally(sample, isProven)) }
+/**
+ * Adds a window of the release. If that failed as the old version did, and then far less, the incident
+ * has ended: it excuses nothing any more, and the node may go back.
+ */
+export function withRequests(
+  analysis: Analysis,
+  sample: Sample,
+  settings: AnalysisSettings
+): Analysis {
+  const { replaced } = analysis
+  if (replaced === undefined) return analysis
+  const { before, since, isProven } = replaced
+  const drop = addTallies(replaced.drop, lostTally(sample, isProven))
+  const next = (tallies: Partial<ReplacedVersion>): Analysis => ({
+    ...analysis,
+    replaced: { ...replaced, drop: noTally, ...tallies }
+  })
+  if (since.requests < minRequests || !failsFarLess(drop, since)) {
+    const kept = Math.min(1, recentRequests / Math.max(1, since.requests))
+    const aged = { failed: kept * since.failed, requests: kept * since.requests }
+    return next({ since: addTallies(aged, drop) })
+  }
+  if (!isAbove(since, drop)) return next({ drop })
+  // A fix can also take a while to work. The old version has then failed its test after the first attempt.
+  const { attempt, confirmations, earlierFaults } = analysis
+  const hasOutlasted = attempt > 1 && confirmations === 0 && earlierFaults.length > 0
+  const wasAlike = !wasWorse(replaced) && !isAbove(since, lostTally(before, isProven))
+  if (!isProven || !wasAlike || hasOutlasted) return next({ since: drop })
+  const ended = { ...analysis, baseline: replaced.usual, replaced: undefined }
+  return ended.state === 'measuring' ? compareWithBaseline(ended, settings) : ended
 }
 
 /** Whether that version failed clearly more requests just before the switch than the release does. */

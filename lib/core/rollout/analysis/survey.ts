@@ -12,7 +12,15 @@ import {
   userTally
 } from './routes.ts'
 import { addSamples, emptySample, requestsOf, routeMsOf, type Sample } from './sample.ts'
-import { addTallies, divide, endLimits, isAbove, noTally, type Division } from './usual.ts'
+import {
+  addTallies,
+  divide,
+  endLimits,
+  failsFarLess,
+  isAbove,
+  noTally,
+  type Division
+} from './usual.ts'
 
 export interface Survey {
   /** Without any incident. */
@@ -44,7 +52,7 @@ export function survey(parts: readonly Sample[]): Survey {
   }
   const calm = overall === null && slow.length === 0 ? whole : sum(usualParts(overall))
   const divisions = hasRoutes(whole)
-    ? divideRoutes(parts, whole)
+    ? divideRoutes(parts, whole, overall)
     : new Map([[allRequests, overall]])
   const risen = new Set(
     [...divisions].flatMap(([name, one]) => ((one?.incidentFrom ?? null) === null ? [] : name))
@@ -76,13 +84,25 @@ function sum(parts: readonly Sample[]): Sample {
  */
 function divideRoutes(
   parts: readonly Sample[],
-  whole: Sample
+  whole: Sample,
+  overall: Division | null
 ): ReadonlyMap<string, Division | null> {
   const durationsMs = parts.map(({ durationMs }) => durationMs)
+  const calmFrom =
+    overall?.incidentFrom === null ? overall.isUsual.lastIndexOf(false) + 1 : parts.length
   const divideTogether = (names: readonly string[]): Division | null => {
     const tallyIn = (part: Sample) =>
       names.reduce((tally, name) => addTallies(tally, tallyOf(part, name)), noTally)
-    return tallyIn(whole).failed === 0 ? null : divide(parts.map(tallyIn), durationsMs)
+    if (tallyIn(whole).failed === 0) return null
+    const series = parts.map(tallyIn)
+    const division = divide(series, durationsMs)
+    const from = division?.incidentFrom ?? calmFrom
+    const between = (start: number, end?: number) =>
+      series.slice(start, end).reduce(addTallies, noTally)
+    // A rare route takes long to show by itself that an incident of all routes has ended.
+    const hasEnded =
+      calmFrom < parts.length && failsFarLess(between(calmFrom), between(from, calmFrom))
+    return division && hasEnded ? { ...division, incidentFrom: null } : division
   }
   const divisions = new Map([...whole.routes.keys()].map((name) => [name, divideTogether([name])]))
   const rest = [...divisions.keys()].filter((name) => !divisions.get(name) && isUserRoute(name))
@@ -131,8 +151,7 @@ export function withPresent(
     const [then, now] = [tallyOf(baseline, name), tallyOf(present, name)]
     // A path that this version has always failed gets a route once another version has served it.
     const isNamedSince = then.requests === 0 && counts.successes === 0 && counts.failures > 0
-    return then.failed + now.failed > 0 &&
-      follows(name, isAbove(then, now, endLimits) || isNamedSince)
+    return follows(name, isAbove(then, now, endLimits) || isNamedSince)
       ? [[name, counts, routeMsOf(present, name)]]
       : []
   })

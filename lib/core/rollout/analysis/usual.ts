@@ -1,5 +1,5 @@
 /** Tells the times at which requests failed as usual from incidents. `status` and the verdict both use it. */
-import { MINUTE } from '../../base/units.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
 import { ln, upperBound } from './sequential-test.ts'
 
 export interface Tally {
@@ -23,6 +23,8 @@ export const minRise = { failed: 5, share: 0.01 }
 export const outageShare = 0.25
 /** An incident comes and goes once it has come so often, with pauses no longer than this. */
 const recurring = { count: 3, pauseMs: 10 * MINUTE }
+/** If failures have fallen within this time, the last reading is taken to include the incident's end. */
+const lastReadingMs = 35 * SECOND
 
 export const noTally: Tally = { failed: 0, requests: 0 }
 
@@ -35,6 +37,11 @@ export function isAbove(a: Tally, b: Tally, { factor, evidence } = riseLimits): 
   if (a.failed < minRise.failed || a.failed < minRise.share * a.requests) return false
   const [odds, otherOdds] = [a.failed * (b.requests - b.failed), b.failed * (a.requests - a.failed)]
   return odds >= factor * otherOdds && evidenceOfChange(a, b) >= evidence
+}
+
+/** Whether the share has halved, by any number of requests or none. */
+export function failsFarLess(now: Tally, before: Tally): boolean {
+  return before.failed > 0 && 2 * now.failed * before.requests <= before.failed * now.requests
 }
 
 /** The upper confidence bound of the share of failures. */
@@ -77,7 +84,11 @@ export function divide(series: readonly Tally[], durationsMs: readonly number[])
   const last = risen.at(-1)
   if (last === undefined) return null
   const isUsual = series.map((_, at) => !risen.some(({ from, end }) => from <= at && at < end))
-  const current = last.end === series.length ? last.from : null
+  const before = runs[runs.indexOf(last) - 1]
+  const lastMs = durationsMs.slice(last.from).reduce((sum, ms) => sum + ms, 0)
+  const isEnding =
+    before !== undefined && lastMs > 0 && lastMs <= lastReadingMs && isAbove(before, last)
+  const current = last.end === series.length && !isEnding ? last.from : null
   return { isUsual, incidentFrom: recurringFrom(isUsual, durationsMs) ?? current }
 }
 

@@ -172,6 +172,23 @@ test('an incident that has ended since the rollout began excuses nothing', (t) =
   t.is(node.install(two).serve({ pay: 30 }).result, 'regressed')
 })
 
+test('an incident whose end the release has seen excuses nothing', (t) => {
+  const results = [{}, { pay: 30 }].map((after) => {
+    const node = healthy().serve(third, MINUTE).install(two)
+    return node.serve(third, 30 * SECOND).serve(after).result
+  })
+  t.alike(results, ['passed', 'regressed'])
+  const node = healthy()
+    .serve(third, MINUTE)
+    .install(two)
+    .serve(third, 30 * SECOND)
+  t.is(
+    node.serve({ home: 6, cart: 3, pay: 2 }).result,
+    'regressed',
+    'fewer errors than in the incident'
+  )
+})
+
 test('a release is compared with the last proven version, after any number of others', (t) => {
   const superseded = (): Server => healthy().install(two).serve(third, MINUTE)
   t.is(superseded().install(three).serve({}).result, 'passed')
