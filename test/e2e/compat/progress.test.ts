@@ -10,7 +10,8 @@ import { emptySample } from '../../../lib/core/rollout/analysis/sample.ts'
 import { progressAnswer, progressReply } from '../../../lib/daemon/node/peers/progress-reply.ts'
 import { load, released, releases } from './builds.ts'
 
-const withReadings = releases.slice(releases.findIndex(({ name }) => name === 'be7a161'))
+/** They have readings, but not yet the key. */
+const withReadings = releases.filter(({ name }) => name === 'be7a161' || name === '4ee948f')
 
 const otaJson = (reading: object): Uint8Array =>
   fromText(
