@@ -31,7 +31,7 @@ import {
   type SmallPlanProgress
 } from '../progress/small-plan-progress.ts'
 import { stallBakes } from '../plan/defaults.ts'
-import { isCensusOver } from '../state/liveness.ts'
+import { isCensusOver, isGone, livenessOf } from '../state/liveness.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { intermittentStall } from './intermittent-plan.ts'
 import { rulesOf } from '../../evidence/modes.ts'
@@ -70,7 +70,8 @@ export function stallReason(context: RolloutContext, run: Run): string | null {
       ? rise
       : null
   const exposed = membersAtLimit(context, run)
-  if (overdueReason(context, exposed) !== null) return exposureReasons(context, run).join()
+  if (exposed.length > 0 && exposed.every((node) => isResultLost(context, run, node)))
+    return exposureReasons(context, run).join()
   const reason =
     progress === 'by-node' ? smallPlanStall(context, run) : stagedPlanStall(context, run)
   return reason === null || isRejoining(context, run) ? null : reason
@@ -178,6 +179,14 @@ function overdueReason(context: RolloutContext, nodes: readonly Reporter[]): str
   const isOverdue = ({ receivedMs }: Reporter) => wakeup.reached(receivedMs + overdueMs(context))
   if (nodes.length === 0 || !nodes.every(isOverdue)) return null
   return `no result from ${nodeNames(input, nodes)}`
+}
+
+/** A node that is gone is not given the time for a repeated analysis. */
+function isResultLost(context: RolloutContext, run: Run, node: Reporter): boolean {
+  const dueMs = isGone(livenessOf(context, run, node))
+    ? reportDueMs(context, checkpoint.success)
+    : overdueMs(context)
+  return context.wakeup.reached(node.receivedMs + dueMs)
 }
 
 /** The time after its enrolment by which a node has a result, even after a repeated analysis. */

@@ -90,7 +90,10 @@ test('a member stops counting only if it shuts down in good order while it runs 
       // Otherwise the silence of two canaries alone would halt the release.
       if (count === 0) fleet.nodes.findLast(({ attempts }) => attempts.length === 0)!.off = true
     }
-    fleet.run(4 * HOUR)
+    fleet.run(HOUR)
+    const { view } = fleet.nodes.find(({ off }) => !off)!.decision!
+    t.is(view.phase === 'stalled', expected === 2, how)
+    fleet.run(3 * HOUR)
     t.is(started(), expected, how)
   }
 })
