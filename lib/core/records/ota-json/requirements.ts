@@ -15,7 +15,7 @@ export interface RequirementFacts {
   readonly installer?: string
 }
 
-export interface UnmetRequirement {
+interface UnmetRequirement {
   readonly requirement: 'os' | 'arch' | 'installer' | 'node' | 'daemon'
   readonly needs: string
   readonly has: string
