@@ -25,14 +25,15 @@ export async function openPlainTree(
   folder: string,
   artifact: Artifact
 ): Promise<PlainTree> {
-  // An installer ships the folder that was packed, with the `ota.json` as its author wrote it.
-  const disk = withPlainOtaJson(source, folder)
   const { platform } = artifact
-  const manifest = await scanTree(disk, folder)
-  if (!equal(treeDigest(encodeManifest(manifest, platform)), artifact.treeDigest))
-    throw new OtaError('HASH_MISMATCH', `"${folder}" is not the signed tree`)
-  const pack = await packManifest(disk, { folder, platform, manifest }, new PackCache(noCache), {
-    encode: async (bytes) => ({ codec: 0, bytes })
-  })
-  return { blocks: pack.core.blocks, block: pack.block }
+  // An installer ships the folder that was packed, with the `ota.json` as its author wrote it.
+  for (const disk of [source, withPlainOtaJson(source, folder)]) {
+    const manifest = await scanTree(disk, folder)
+    if (!equal(treeDigest(encodeManifest(manifest, platform)), artifact.treeDigest)) continue
+    const pack = await packManifest(disk, { folder, platform, manifest }, new PackCache(noCache), {
+      encode: async (bytes) => ({ codec: 0, bytes })
+    })
+    return { blocks: pack.core.blocks, block: pack.block }
+  }
+  throw new OtaError('HASH_MISMATCH', `"${folder}" is not the signed tree`)
 }

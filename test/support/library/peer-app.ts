@@ -1,6 +1,5 @@
 /** A peer-to-peer app that shares its swarm with Upswell, on connections that a test controls. */
 import { EventEmitter } from 'node:events'
-import { Readable } from 'node:stream'
 import SecretStream from '@hyperswarm/secret-stream'
 import Corestore from 'corestore'
 import HyperDHT from 'hyperdht'
@@ -22,9 +21,6 @@ type Stream = SecretStream &
 /** Has Hyperswarm's interface, but finds no peer by itself. */
 export class ManualSwarm extends EventEmitter {
   readonly connections = new Set<Connection>()
-  readonly maxPeers = 64
-  readonly peers = new Map()
-  readonly dht = { lookup: () => Readable.from([]) }
   readonly keyPair: { publicKey: Bytes; secretKey: Bytes }
 
   constructor() {

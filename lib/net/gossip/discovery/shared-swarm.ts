@@ -1,4 +1,3 @@
-import type Hyperswarm from 'hyperswarm'
 import type { Connection, Discovery } from 'hyperswarm'
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { copy, equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
@@ -11,7 +10,7 @@ import { TimerGroup } from '../timer-group.ts'
 import { discoveryTopic, sourceTopic, type TopicSubscription } from './topic-shards.ts'
 import type { SwarmAdapter } from './swarm.ts'
 import { JoinedTopics, type OnError } from './joined-topics.ts'
-import { SwarmShare, type Room } from './swarm-share.ts'
+import { SwarmShare, type AppSwarm, type Room } from './swarm-share.ts'
 
 const reviewEveryMs = 15 * SECOND
 /** The time that a dial and its handshakes may take. A key from a lookup is as soon out of date. */
@@ -47,7 +46,7 @@ export class SharedSwarm implements SwarmAdapter {
   readonly #context: Pick<GossipContext, 'clock' | 'random'>
   readonly #options: Pick<GossipOptions, 'network' | 'offeredTree'>
   readonly #events: SharedSwarmEvents
-  readonly #swarm: Hyperswarm
+  readonly #swarm: AppSwarm
   readonly #share: SwarmShare
   readonly #topics: JoinedTopics
   readonly #timers: TimerGroup
@@ -73,7 +72,7 @@ export class SharedSwarm implements SwarmAdapter {
     this.#options = options
     this.#events = events
     this.#subscriptions = [{ topic: discoveryTopic(options.network), announces: true }]
-    this.#swarm = options.swarm as Hyperswarm
+    this.#swarm = options.swarm as AppSwarm
     this.#share = SwarmShare.of(this.#swarm, options.network)
     this.#topics = new JoinedTopics({ join: (topic) => this.#announce(topic) })
     this.#timers = new TimerGroup(context.clock)
@@ -242,8 +241,8 @@ export class SharedSwarm implements SwarmAdapter {
     const search: Search = { keys: [], seen, untilMs: this.#nowMs + dialMs }
     const run = async (): Promise<void> => {
       for (const topic of topics) {
-        if (!this.#isOnline) return
-        const query = this.#swarm.dht.lookup(topic)
+        const query = this.#isOnline ? this.#swarm.dht?.lookup(topic) : undefined
+        if (query === undefined) return
         this.#queries.add(query)
         try {
           for await (const { peers } of query) {
@@ -263,7 +262,9 @@ export class SharedSwarm implements SwarmAdapter {
   }
 
   #announce(topic: Bytes): Discovery {
-    const discovery = this.#swarm.join(topic, { server: true, client: false })
+    // A swarm that does not show its DHT and its peers has to do the dialling.
+    const client = this.#swarm.dht === undefined || this.#swarm.peers === undefined
+    const discovery = this.#swarm.join(topic, { server: true, client })
     const flushed = discovery.flushed()
     if (this.#lookups === 0) void flushed.then(() => this.#lookups === 0 && this.#findPeers(), noop)
     return {

@@ -1,6 +1,7 @@
 // Stores that have no core of a release exchange it from their installed folders.
 import { chmodSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
+import { plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { alloc, fromText, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
@@ -13,7 +14,14 @@ import * as wire from '../../../../lib/net/feed/folders/folder-link.ts'
 import { FolderServer } from '../../../../lib/net/feed/folders/folder-server.ts'
 import { muxOf } from '../../../../lib/net/feed/own-core-replication.ts'
 import type { StoreOptions } from '../../../../lib/net/feed/store-session.ts'
-import { disk, noise, prose, writeTree } from '../../../support/core/artifact/trees.ts'
+import {
+  disk,
+  noise,
+  packFolder,
+  prose,
+  writeTree,
+  type TreeSpec
+} from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'
 import { baseOf, publish, release, spec, type Release } from '../../../support/net/feed/releases.ts'
 import { link, openStore, type End, type TestStore } from '../../../support/net/feed/stores.ts'
@@ -32,6 +40,7 @@ const clock: Clock = {
 }
 
 let peers = 0
+let trees = 0
 
 /** The end of a connection, and what gossip has told it about the other end. */
 function end({ store }: TestStore, seeds = true): End {
@@ -42,6 +51,12 @@ function end({ store }: TestStore, seeds = true): End {
 
 async function open(t: TestContext, options: Partial<StoreOptions> = {}): Promise<TestStore> {
   return await openStore(t, await t.tmp(), { clock, ...options })
+}
+
+/** Without patches, which take long to make. */
+async function packed(root: string, files: TreeSpec): Promise<Release> {
+  const folder = await writeTree(`${root}/${++trees}`, files)
+  return { ...(await packFolder(folder)), folder, patches: null }
 }
 
 function holding({ artifact, folder }: Release): Pick<StoreOptions, 'findFolders'> {
@@ -78,9 +93,9 @@ async function fetch(node: TestStore, { artifact }: Release, options = {}) {
 
 test('a folder costs about as much as the chunks of the core', timeout, async (t) => {
   const root = await t.tmp()
-  const files = { ...spec(1), empty: '', 'copy/same.js': prose(50_000, 5), big: prose(3e6, 2) }
-  const old = await release(root, files)
-  const built = await release(root, { ...files, added: prose(100_000, 8) })
+  const files = { ...spec(1), empty: '', 'copy/same.js': prose(50_000, 5), big: prose(600_000, 2) }
+  const old = await packed(root, files)
+  const built = await packed(root, { ...files, added: prose(100_000, 8) })
   const [holder, newcomer, behind] = [await open(t, holding(built)), await open(t), await open(t)]
   for (const node of [newcomer, behind]) link(t, end(holder), end(node))
   const [whole, update] = await Promise.all([
@@ -95,8 +110,8 @@ test('a folder costs about as much as the chunks of the core', timeout, async (t
 
 test('a patch is preferred, also from a peer that connects late', timeout, async (t) => {
   const root = await t.tmp()
-  const old = await release(root, spec(1))
-  const built = await release(root, spec(2), [old])
+  const old = await release(root, spec(1, 100_000))
+  const built = await release(root, spec(2, 100_000), [old])
   const [holder, node] = [await open(t, holding(built)), await open(t)]
   await holder.store.buildPatchCore(built.patches!)
   const fetched = fetch(node, built, { bases: [baseOf(old)] })
@@ -107,12 +122,12 @@ test('a patch is preferred, also from a peer that connects late', timeout, async
 
 test('wrong blocks are refused, and do not discredit an honest peer', timeout, async (t) => {
   const root = await t.tmp()
-  const built = await release(root, { data: noise(600_000, 1) })
-  const other = await release(root, { data: noise(600_000, 2) })
+  const built = await packed(root, { data: noise(300_000, 1) })
+  const other = await packed(root, { data: noise(300_000, 2) })
   const liars = {
     'another tree': server(other, (body) => body),
     'other content': server(built, (body, block) => (block === 0 ? body : flip(body))),
-    'too much': server(built, () => sealBlock(alloc(50_000_000), null, realRandom())),
+    'too much': server(built, () => sealBlock(alloc(1_000_000), null, realRandom())),
     'one wrong block': server(built, (body, block) => [body, flip(body)][block] ?? null)
   }
   const holder = await open(t, holding(built))
@@ -129,20 +144,20 @@ test('wrong blocks are refused, and do not discredit an honest peer', timeout, a
 })
 
 test('an interrupted download resumes after a restart', timeout, async (t) => {
-  const built = await release(await t.tmp(), { data: noise(2_000_000, 1) })
+  const built = await packed(await t.tmp(), { data: noise(1_000_000, 1) })
   const [holder, first] = [await open(t, holding(built)), await open(t)]
-  link(t, end(holder), end(first), { bytesMax: 1_500_000 })
+  link(t, end(holder), end(first), { bytesMax: 900_000 })
   const stop = new AbortController()
-  const onProgress = ({ bytes }: { bytes: number }) => bytes > 1_000_000 && stop.abort('stopped')
+  const onProgress = ({ bytes }: { bytes: number }) => bytes > 400_000 && stop.abort('stopped')
   t.is(await codeOf(fetch(first, built, { signal: stop.signal, onProgress })), 'stopped')
   await first.store.close()
   const second = await openStore(t, first.folder, { clock })
   link(t, end(holder), end(second))
-  t.ok((await fetch(second, built)).bytes < 1_050_000)
+  t.ok((await fetch(second, built)).bytes < 620_000)
 })
 
 test('a private release is encrypted for those who have its key', timeout, async (t) => {
-  const plain = await release(await t.tmp(), { secret: noise(5_000, 1) })
+  const plain = await packed(await t.tmp(), { secret: noise(5_000, 1) })
   const cipher = coreCipher(alloc(32).fill(3), plain.artifact.tree)
   const [holder, reader] = [
     await open(t, { ...holding(plain), cipherOf: async () => cipher }),
@@ -173,14 +188,18 @@ test('a private release is encrypted for those who have its key', timeout, async
 
 test('only the content of the signed tree is ever sent', timeout, async (t) => {
   const root = await t.tmp()
-  const otaJson = '{ "ota": 1, "name": "app" }'
-  const built = await release(root, { 'ota.json': otaJson, data: 'signed' })
+  const commented = '{ "ota": 1, "name": "app" } // the app'
+  const otaJson = plainOtaJson(fromText(commented))
+  const built = await packed(root, { 'ota.json': otaJson, data: 'signed' })
   const deps = { clock, disk, random: realRandom(), log: () => {}, cipherOf: async () => null }
   const serverOf = (folder: string) =>
     new FolderServer(deps, holding({ ...built, folder }).findFolders!)
   const tree = built.artifact.tree.key
   const extra = await writeTree(`${root}/extra`, { 'ota.json': otaJson, data: 'signed', own: 'x' })
   t.is(await serverOf(extra).serve({ tree, block: 0 }), null)
+  const edited = { 'ota.json': commented, data: 'signed' }
+  const shipped = await writeTree(`${root}/shipped`, edited)
+  t.ok(await serverOf(shipped).serve({ tree, block: 1 }), 'packing has removed the comment')
   const honest = serverOf(built.folder)
   t.ok(await honest.serve({ tree, block: 1 }))
   t.is(await honest.serve({ tree, block: 2 }), null, 'there is no such block')
@@ -191,7 +210,7 @@ test('only the content of the signed tree is ever sent', timeout, async (t) => {
 })
 
 test('a copy counts while a lasting peer can serve all of it', timeout, async (t) => {
-  const built = await release(await t.tmp(), spec(1))
+  const built = await packed(await t.tmp(), spec(1))
   const publisher = await open(t)
   await publish(publisher, built)
   const [seeder, brief, empty] = [await open(t), await open(t, holding(built)), await open(t)]
