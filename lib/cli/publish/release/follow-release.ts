@@ -273,7 +273,7 @@ async function seedUntilCopied(
     await warnIfOnlyPeer(context, session, release.body, observer.nodes.read())
   const have = fewestCopies(holders)
   const counted = { ...data, copies: have, holders }
-  for (const line of copyLines(holders)) out.note(line)
+  for (const line of copyLines(holders, release.id, observer.nodes.read())) out.note(line)
   if (have >= need) {
     out.note(`${pluralize(have, 'peer')} with a full copy`)
     return { data: counted }

@@ -1,14 +1,16 @@
 /** Says which peers have a release, for `release --seeds`. */
-import { equal } from '../../../core/base/bytes.ts'
+import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import type { Artifact } from '../../../core/records/authority/release.ts'
 import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { NodeList } from '../../../publisher/fleet/types.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
 
+const NAMES_SHOWN = 10
+
 export type PlatformCopies = {
   readonly platform: string
-  /** `key` is the swarm key. `name` is a member's name, and otherwise the start of that key. */
+  /** `key` is the swarm key. A peer has a `name` of its own only if it has proven a membership. */
   readonly peers: readonly { readonly key: string; readonly name: string }[]
 }
 
@@ -34,9 +36,22 @@ export function fewestCopies(copies: readonly PlatformCopies[]): number {
   return copies.length === 0 ? 0 : Math.min(...copies.map(({ peers }) => peers.length))
 }
 
-export function copyLines(copies: readonly PlatformCopies[]): readonly string[] {
-  return copies.map(({ platform, peers }) => {
-    const names = peers.map(({ name }) => escapeText(name)).join(', ')
-    return `full copies${copies.length > 1 ? ` for ${platform}` : ''}: ${names || 'none'}`
-  })
+/** Also names the nodes that report running the release, whether or not they count as copies. */
+export function copyLines(
+  copies: readonly PlatformCopies[],
+  release: Bytes,
+  { nodes }: NodeList
+): readonly string[] {
+  const lines = copies.map(
+    ({ platform, peers }) =>
+      `full copies${copies.length > 1 ? ` for ${platform}` : ''}: ${listNames(peers) || 'none'}`
+  )
+  const running = nodes.filter((node) => node.release === toZ32(release))
+  return running.length === 0 ? lines : [`runs on: ${listNames(running)}`, ...lines]
+}
+
+function listNames(named: readonly { readonly name: string }[]): string {
+  const shown = named.slice(0, NAMES_SHOWN).map(({ name }) => escapeText(name))
+  const more = named.length - shown.length
+  return shown.join(', ') + (more > 0 ? ` and ${more} more` : '')
 }
