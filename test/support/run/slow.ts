@@ -87,6 +87,10 @@ export const slowFiles: readonly string[] = [
   'test/e2e/docs/ci-guide.test.ts',
   // updater/updater and updater/histories.
   'test/e2e/updater/fleet.test.ts',
+  // feed/folders and contract/hyperswarm.
+  'test/e2e/cli/publish/release-seeds.test.ts',
+  'test/e2e/sim/shared-swarm-crowd.test.ts',
+  'test/e2e/updater/newcomers.test.ts',
   // container/container.
   'test/integration/host/container/crun.test.ts',
   // flooding/reports, and the short runs of `test:artifact`, `test:trust` and `test:wire`.
