@@ -77,7 +77,7 @@ const limitMs = 16 * HOUR
 
 const appOf = ({ app }: Server): MachineApp => app as MachineApp
 
-export class MachineWorld extends ServiceWorld {
+class MachineWorld extends ServiceWorld {
   readonly history: MachineHistory
   readonly rules: MachineChecker = new MachineChecker(this)
   readonly hit = new Set<Server>()
