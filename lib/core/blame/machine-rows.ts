@@ -3,8 +3,11 @@ import type { Fault, Row } from './blame.ts'
 
 /** `cutover/edges/unclean-stops.ts` computes them. */
 export interface MachineFacts {
-  /** How the machine fared with the previous version alone. `untestable`: the node cannot roll back. */
-  readonly oldVersion: 'untested' | 'works' | 'fails' | 'untestable'
+  /**
+   * How the machine fared with the previous version alone. `untestable`: the node cannot roll back.
+   * `in-outage`: at the last stop, the app was failing together with other members of its cluster.
+   */
+  readonly oldVersion: 'untested' | 'works' | 'fails' | 'untestable' | 'in-outage'
   /** Before this test, the previous version had passed more tests than it had failed. */
   readonly isRepeat: boolean
 }
@@ -24,6 +27,15 @@ export const machineRows: readonly MachineRow[] = [
     fault: 'unknown',
     explanation:
       'The machine keeps going down, and the node cannot test the previous version, so it starts the release again and does not blame it.'
+  },
+  // Operators reset the members of a cluster that is down, and no version can work meanwhile.
+  {
+    name: 'machine-down-in-outage',
+    when: { oldVersion: 'in-outage' },
+    action: 'wait',
+    fault: 'outage',
+    explanation:
+      'The machine went down while the cluster was down too, so the node starts the release again and does not blame it.'
   },
   {
     name: 'machine-down-with-both',

@@ -8,6 +8,7 @@ import * as json from '../records/json-format.ts'
 import { oldVersionCheckOf } from './failure-state.ts'
 import type { CutoverState } from './state.ts'
 import { trialLeftMs } from './trial-clock.ts'
+import { versionHealth } from './version-health.ts'
 
 /** A stop within this time of the app's start is soon after it. It is longer than a default trial. */
 export const soonMs = 15 * MINUTE
@@ -25,6 +26,8 @@ export const runRecordFormat = json.struct({
   release: nullable(string),
   /** How long the release had been installed since the launcher's start. */
   upMs: number,
+  /** The app was failing together with other members of its cluster. */
+  isInOutage: boolean,
   trial: nullable(json.struct({ op: number, leftMs: number, isPaused: boolean })),
   stops: nullable(json.struct({ release: string, count: number, longestMs: number })),
   test: nullable(
@@ -43,6 +46,10 @@ export function nextWriteMs({ upMs }: Pick<RunRecord, 'upMs'>): number {
 
 export function isTestingMachine(state: CutoverState): boolean {
   return oldVersionCheckOf(state) !== null && state.failedAttempt?.reason === 'machine-down'
+}
+
+function sharesOutage(state: CutoverState): boolean {
+  return state.group?.sharesOutage === true && !versionHealth(state).isServing
 }
 
 interface RunRecorderDeps {
@@ -77,7 +84,8 @@ export class RunRecorder {
     this.#release = release
     this.#state = state
     const trial = op?.state === 'trial' && [op.op, op.warm, trialPausedMs === null]
-    const key = JSON.stringify([release, trial, uncleanStops, machineTest, isTestingMachine(state)])
+    const flags = [isTestingMachine(state), sharesOutage(state)]
+    const key = JSON.stringify([release, trial, uncleanStops, machineTest, flags])
     if (key !== this.#key) this.#write()
     this.#key = key
   }
@@ -97,8 +105,8 @@ export class RunRecorder {
       op?.state === 'trial'
         ? { op: op.op, leftMs: trialLeftMs(state, op, atMs), isPaused: trialPausedMs !== null }
         : null
-    const isTesting = isTestingMachine(state)
-    write({ boot, atMs, isOrderly, release: this.#release, upMs, trial, stops, test, isTesting })
+    const flags = { isOrderly, isTesting: isTestingMachine(state), isInOutage: sharesOutage(state) }
+    write({ boot, atMs, release: this.#release, upMs, trial, stops, test, ...flags })
     if (!isOrderly && (upMs < soonMs || trial !== null))
       this.#cancelTimer = clock.after(nextWriteMs({ upMs }) - upMs, () => this.#write())
   }

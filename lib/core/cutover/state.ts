@@ -216,12 +216,14 @@ export interface FailedAttempt {
 export interface UncleanStops {
   readonly release: ReleaseName
   readonly count: number
+  /** At the last of them, the app was failing together with other members of its cluster. */
+  readonly isInOutage: boolean
   /** None of those runs was longer. */
   readonly longestMs: number
 }
 
 /** The tests of the old version after the machine has kept going down with `release`. */
-export interface MachineTest extends Omit<UncleanStops, 'count'> {
+export interface MachineTest extends Pick<UncleanStops, 'release' | 'longestMs'> {
   /** How many more of the finished tests the old version has passed than failed. */
   readonly lead: number
   /** The machine has gone down during the present test. */

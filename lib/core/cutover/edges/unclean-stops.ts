@@ -24,7 +24,7 @@ export type LastStop = 'none' | 'orderly' | 'killed' | 'unclean'
 /** Counts the stop that has ended the recorded run. Call it before the op is recovered. */
 export function recoverStops(step: StepBuilder, record: RunRecord, stop: LastStop): void {
   const { op, pointer } = step.state
-  const { stops, test, isTesting, upMs, release } = record
+  const { stops, test, isTesting, isInOutage, upMs, release } = record
   if (pointer === null || release !== pointer.release) return
   const hasGoneDown = stop === 'unclean' || stop === 'killed'
   const isRowBroken = stop === 'orderly' || upMs >= soonMs
@@ -37,7 +37,7 @@ export function recoverStops(step: StepBuilder, record: RunRecord, stop: LastSto
   const longestMs = Math.max(earlier?.longestMs ?? 0, isCounted ? nextWriteMs(record) : 0)
   const isOutdated = test?.release === release && upMs >= soonMs
   step.set({
-    uncleanStops: count === 0 ? null : { release, count, longestMs },
+    uncleanStops: count === 0 ? null : { release, count, longestMs, isInOutage },
     isMachineTestDue: isCounted && count >= uncleanStopsMax,
     machineTest:
       test === null || isOutdated
@@ -64,6 +64,12 @@ export function onMachineTest(step: StepBuilder): boolean {
   if (!isMachineTestDue) return false
   step.set({ isMachineTestDue: false, restartAt: restartAt && step.nowMs })
   if (stops === null || stops.release !== pointer?.release) return true
+  if (stops.isInOutage) {
+    const { action } = step.follow(
+      findRow(machineRows, { oldVersion: 'in-outage', isRepeat: false })
+    )
+    if (action === 'wait') return true
+  }
   const canLeave = canTestOldVersion(step.state)
   // The old version keeps going down too, and nothing is gained by waiting for it.
   if (!canLeave && isTestingMachine(step.state)) {

@@ -209,7 +209,13 @@ test('a bad power supply fails no release, and passes none early', (t) => {
 test('each row about the machine is carried out', (t) => {
   const supply = onTrial().crash(6, 25 * SECOND)
   t.ok(supply.mayUpgrade, 'nothing is gained by waiting for an old version that goes down too')
-  const machines = [supply, hangs(onTrial(), MINUTE), onTrial(oneWay).crash(3, MINUTE)]
+  const outage = onTrial().crash(2, MINUTE)
+  const group = { verdict: 'open', outageFixes: [], sharesOutage: true, needsFix: false } as const
+  outage.sim.dispatch({ tag: 'group', group })
+  outage.sim.dispatch({ tag: 'unhealthy', slot: outage.sim.state.live })
+  t.is(outage.crash(1, MINUTE).sim.serving, releaseB, 'a reset while the cluster is down')
+  t.is(outage.crash(1, MINUTE).sim.serving, releaseA, 'the next one, outside that outage')
+  const machines = [supply, outage, hangs(onTrial(), MINUTE), onTrial(oneWay).crash(3, MINUTE)]
   const rows = machines.flatMap((machine) => machine.rows)
   t.alike(
     machineRows.filter(({ name }) => !rows.includes(name)),
