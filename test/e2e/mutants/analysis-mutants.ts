@@ -109,14 +109,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   'unproven-baseline': {
     description: 'a release is compared with the unproven release that it supersedes',
     edits: [[driver, 'provenBaseline(canary, upgrade)', 'null']],
-    suits: ({ steps }) =>
-      steps.some((step, index) => {
-        const last = steps[index - 1]
-        const isRepeated = [last, step].every(
-          (one) => one?.tag === 'release' && one.quality === 'errors'
-        )
-        return isRepeated && step.tag === 'release' && step.via === 'supersede'
-      })
+    search: 'superseded'
   },
   'analysis-watch': {
     description: 'a regression after the result is not noticed',

@@ -15,6 +15,7 @@ import { drawLyingHistory, playLying } from '../../support/histories/lying-membe
 import { drawProofHistory, playProof } from '../../support/histories/proof-history.ts'
 import { drawMachineHistory, playMachine } from '../../support/histories/machine-history.ts'
 import { lastSeedWithoutQuits, playUpdaters } from '../../support/histories/updaters/play.ts'
+import { drawSupersededHistory } from '../../support/histories/superseded-history.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
 import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
@@ -39,6 +40,8 @@ export const searches = {
   machines: async (seed: number) => (await playMachine(drawMachineHistory(seed))).violation,
   proof: async (seed: number) => (await playProof(drawProofHistory(seed))).violation,
   quits: async (seed: number) => (await playUpdaters(lastSeedWithoutQuits + seed)).violation,
+  superseded: async (seed: number) =>
+    (await play(drawSupersededHistory(seed))).violation?.message ?? null,
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
   variables: async (seed: number) => (await playVariables(seed)).violation,
   verify: async (seed: number) => playVerify(seed),
