@@ -86,7 +86,7 @@ export type NodeFaults = {
   /** No fault: under `hooks.idleWhileFailing`, the hook chooses when this release starts. */
   readonly plannedSwitch?: {
     readonly release: string
-    /** `held`, or `due` from the hook's consent until the switch. */
+    /** `held`, `due` from the hook's consent until the switch, and then `started` for a minute. */
     readonly state: string
   }
   /** The node has not passed as a canary, because members that were healthy before it have failed. */

@@ -21,7 +21,11 @@ export function awaitsPlannedSwitch(rollout: Rollout): boolean {
   if (outcome !== null || isSuspended || hasFailed || rivals.length > 0) return false
   const online = rollout.nodes.filter(({ state }) => state !== 'offline')
   const others = online.filter((node) => node.release !== release)
-  const planned = plannedNodes(rollout).length
+  const all = plannedNodes(rollout)
+  const planned = all.filter(({ faults }) => faults?.plannedSwitch?.state !== 'started').length
+  const seemsStalled =
+    view.phase === 'stalled' || all.some((node) => node.rollout?.phase === 'stalled')
+  if (planned < all.length && seemsStalled) return true
   if (others.length === online.length) return planned > 0
   return planned > 0 && planned === others.length && view.canaries <= view.good
 }

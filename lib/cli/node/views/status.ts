@@ -152,10 +152,10 @@ function hookRows({ faults }: NodeStatus): Row[] {
 export function awaitsPlannedSwitch(view: NodeStatus): boolean {
   const { rollout, faults, isSwitchPlanned, worst } = view
   if (rollout === null || rollout.aborted || rollout.failed > 0 || worst === 'PAUSED') return false
-  const isOwn = faults?.plannedSwitch?.release === rollout.release
-  return rollout.phase === 'stalled'
-    ? isOwn || isSwitchPlanned === true
-    : isOwn && rollout.phase === 'filling'
+  const planned = faults?.plannedSwitch
+  const own = planned?.release === rollout.release ? planned.state : null
+  if (rollout.phase === 'stalled') return own !== null || isSwitchPlanned === true
+  return rollout.phase === 'filling' && (own === 'held' || own === 'due')
 }
 
 function rolloutRows(view: NodeStatus): Row[] {

@@ -18,6 +18,7 @@ const stateTexts = new Map([
 export const busyText = 'busy: a hook has asked to wait'
 
 export function describePlannedSwitch({ state }: { readonly state: string }): string {
+  if (state === 'started') return 'it has just made the planned switch'
   return state === 'due'
     ? 'the planned switch is due, and follows as soon as the other members allow it'
     : `${busyText} for a planned switch`

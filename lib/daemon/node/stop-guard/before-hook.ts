@@ -15,6 +15,8 @@ const times = {
   failingRetryMs: 5 * SECOND,
   /** The machine may have new work by then. */
   agreedMs: MINUTE,
+  /** After a planned switch, the fleet takes the nodes for withdrawn until their next reports. */
+  switchedMs: MINUTE,
   /** If nobody has asked again by then, the stop is no longer wanted. */
   forgetMs: 3 * MINUTE
 }
@@ -65,6 +67,7 @@ export class BeforeHook {
   #heldRelease: string | null = null
   /** `dueMs`: when the hook first agreed to the release that it had held. */
   #planned: { readonly release: string; readonly dueMs: number | null } | null = null
+  #switched: { readonly release: string; readonly atMs: number } | null = null
   #busySinceMs: number | null = null
   #cancelTimer = noop
 
@@ -91,6 +94,9 @@ export class BeforeHook {
 
   /** A switch that takes longer than an outage may last no longer counts as planned. */
   get plannedSwitch(): NodeFaults['plannedSwitch'] {
+    const switched = this.#switched
+    if (switched !== null && this.#clock.steadyMs() < switched.atMs + times.switchedMs)
+      return { release: switched.release, state: 'started' }
     if (this.#planned === null) return undefined
     const { release, dueMs } = this.#planned
     if (dueMs === null) return this.busy === null ? undefined : { release, state: 'held' }
@@ -170,6 +176,8 @@ export class BeforeHook {
 
   /** Call it when a stop begins, which uses up the answer. */
   onStop(): void {
+    const planned = this.#planned
+    this.#switched = planned && { release: planned.release, atMs: this.#clock.steadyMs() }
     this.#last = this.#busySinceMs = this.#planned = null
   }
 
