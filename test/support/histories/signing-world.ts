@@ -53,6 +53,9 @@ export class SigningWorld extends TimedWorld {
   readonly fleet: SigningFleet
   /** When each member first started the second release, in that order. */
   readonly startsMs = new Map<string, number>()
+  /** The most validators that have run the second release at one time. */
+  mostAtOnce = 0
+  readonly #running = new Set<string>()
   readonly #chain: Chain
 
   constructor(fleet: SigningFleet) {
@@ -82,8 +85,11 @@ export class SigningWorld extends TimedWorld {
   }
 
   override onStart(server: Server, release: string): void {
-    if (this.buildOf(release).number > 1 && !this.startsMs.has(server.name))
-      this.startsMs.set(server.name, this.network.nowMs)
+    const [{ name }, isNew] = [server, this.buildOf(release).number > 1]
+    if (isNew && !this.startsMs.has(name)) this.startsMs.set(name, this.network.nowMs)
+    if (isNew && !this.fleet.keyless.includes(name)) this.#running.add(name)
+    else this.#running.delete(name)
+    this.mostAtOnce = Math.max(this.mostAtOnce, this.#running.size)
     super.onStart(server, release)
   }
 }
