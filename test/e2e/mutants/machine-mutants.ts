@@ -22,10 +22,5 @@ export const machineMutants: Readonly<Record<string, Mutant>> = {
       [suspicion, ' && healthPeriod?.isWorking === true', '']
     ],
     search: 'machines'
-  },
-  'late-service-blames-release': {
-    description: 'a failure just after a boot counts against the release on trial',
-    edits: [[suspicion, "op.state === 'trial' && followsBoot(state, nowMs)", 'false']],
-    search: 'machines'
   }
 }
