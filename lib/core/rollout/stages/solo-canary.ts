@@ -15,6 +15,7 @@ import { withStaged, type Run } from '../state/memory.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
 import { activeCanaries, pendingMembers, runningNode } from '../progress/broken-members.ts'
 import { hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
+import { exposedMembers } from '../progress/exposed-members.ts'
 import { findBrokenNodes } from '../progress/broken-nodes.ts'
 import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
 import {
@@ -180,7 +181,13 @@ export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutP
   if (isUnseen && hasCandidate(context, run) && !isTurnOverdue(context, nextMs)) return false
   const mustBeAlone =
     runsReleaseCommand(facts.rollout.policy) || activeCanaries(context).some(hasAbstained)
-  const exclusive = mustBeAlone ? isOwnTimeSlot(context, run) : null
+  // The switch rule admits one replacement, and two that begin together would not see each other.
+  const isReplacement =
+    facts.rollout.rules.turnBy === 'stage' &&
+    position.stage === run.stage &&
+    run.staged.awaitsBroken !== true &&
+    exposedMembers(context, run).length > 0
+  const exclusive = mustBeAlone || isReplacement ? isOwnTimeSlot(context, run) : null
   if (exclusive !== null) return exclusive
   const { settleMs } = facts.rollout.policy.gate
   const ticks = Math.floor((input.nowMs - nextMs) / settleMs)
