@@ -1,7 +1,7 @@
 /**
  * Compares what the programs cost in an old network and in one with 30 releases.
  *
- *   npm run bench:age [-- --scale 0.1,1] [--old-bin DIR] [--untimed] [--keep]
+ *   npm run bench -- age [-- --scale 0.1,1] [--old-bin DIR] [--untimed] [--keep]
  *
  * At scale 1 the old network has 10,000 releases, 50,000 departed servers and 5,000 revoked ones.
  * Networks are created once and kept in `build/age`; delete it after a change to what homes store.

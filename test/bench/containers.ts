@@ -29,7 +29,7 @@ import { quantile } from './handover/load.ts'
  * Compares a node with Debian's podman: the pause of an exclusive handover of a 450 MB image, and
  * outbound TCP throughput.
  *
- *   npm run bench:containers [-- --rounds 3 --outbound]
+ *   npm run bench -- containers [-- --rounds 3 --outbound]
  *
  * Needs root, and installs its programs. Each figure is the median of the rounds. Fails if the pause
  * is over 2 s longer than podman's, or the throughput is below that of rootless podman. `--outbound`

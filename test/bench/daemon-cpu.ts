@@ -15,7 +15,7 @@ import { waitFor } from '../support/wait.ts'
  * Measures the CPU time of real daemons at rest after a release with plan `fast`, and with
  * `--rollout` during and after a second one.
  *
- *   npm run bench:daemon [-- --nodes 60] [--seconds 60] [--rollout] [--bin DIR]
+ *   npm run bench -- daemon [-- --nodes 60] [--seconds 60] [--rollout] [--bin DIR]
  *
  * The nodes find each other through a DHT on loopback. The release is data, so no app runs.
  * `--bin` measures the commands of another build.

@@ -21,7 +21,7 @@ import { readFlags } from '../support/flags.ts'
 /**
  * Compares update sizes with other delta tools on third-party releases.
  *
- *   npm run bench:delta [-- --pairs P1,P5 | name@old..new ... | --all] [--patch-only]
+ *   npm run bench -- delta [-- --pairs P1,P5 | name@old..new ... | --all] [--patch-only]
  *                         [--rows FILE]
  *
  * Downloads releases A and B, publishes both, and has a node on A fetch B between two real stores.

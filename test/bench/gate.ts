@@ -2,7 +2,7 @@
  * Compares the gate with other canary analyses on seeded random rollouts: false halts of good
  * releases, and detection and exposure of bad ones.
  *
- *   npm run bench:gate -- [--runs 1000] [--cell good/3000] [--rows FILE] [--seed N] [--traffic 10]
+ *   npm run bench -- gate [--runs 1000] [--cell good/3000] [--rows FILE] [--seed N] [--traffic 10]
  *
  * `--cell` selects the rows whose name contains it, such as `traffic/bad/20/` for rollouts under
  * modelled traffic, whose first seed is `--seed`, `split/` for those with split traffic, `operators`

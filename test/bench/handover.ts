@@ -22,7 +22,7 @@ import { reservePort } from '../support/ports.ts'
 /**
  * Measures latency and lost requests during handovers.
  *
- *   npm run bench:handover [-- --count 100] [--exclusive 20] [--rate 300] [--storeRate 100]
+ *   npm run bench -- handover [-- --count 100] [--exclusive 20] [--rate 300] [--storeRate 100]
  *
  * The load is open-loop, half of it on keep-alive connections. Zero loss requires clients to reuse
  * a connection within half the app's linger time. A real launcher is driven by the daemon's cutover

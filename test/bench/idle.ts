@@ -14,7 +14,7 @@ import { waitFor } from '../support/wait.ts'
 /**
  * Counts the traffic of five idle nodes that run a web app, each behind a home router of its own.
  *
- *   npm run bench:idle [-- --minutes 20] [--tcp]
+ *   npm run bench -- idle [-- --minutes 20] [--tcp]
  *
  * With `--tcp` there is no DHT, and the first node is public and accepts the others. Needs root,
  * iproute2 and nftables. Fails if a node behind a router exceeds the target.

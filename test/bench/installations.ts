@@ -5,7 +5,7 @@ import { launchers } from '../support/histories/updaters/installation.ts'
 /**
  * Rolls out good and bad releases to real updaters that run twice a day, on a virtual clock.
  *
- *   npm run bench:installations [-- --size 60] [--from 1] [--seeds 20] [--readings 20]
+ *   npm run bench -- installations [-- --size 60] [--from 1] [--seeds 20] [--readings 20]
  *
  * Each seed uses one of the three kinds of launcher, in turn.
  */

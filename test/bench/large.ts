@@ -15,7 +15,7 @@ import { readFlags } from '../support/flags.ts'
 /**
  * Measures publishing and installing a tree of 10,000 files and 300 MB.
  *
- *   npm run bench:large [-- --seed X] [--files N] [--patch-memory MIB] [--keep FOLDER]
+ *   npm run bench -- large [-- --seed X] [--files N] [--patch-memory MIB] [--keep FOLDER]
  *
  * Each step runs in its own process to isolate peak memory. Node steps must stay under 250 MB and
  * patch creation under `--patch-memory`; speed is only reported.

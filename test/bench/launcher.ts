@@ -9,7 +9,7 @@ import { waitFor } from '../support/wait.ts'
 /**
  * Compares the manual's launcher for a command-line tool, with no check due, with an empty Node.
  *
- *   npm run bench:launcher
+ *   npm run bench -- launcher
  */
 const runs = 60
 const root = mkdtempSync(join(tmpdir(), 'upswell-bench-'))

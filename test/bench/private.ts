@@ -1,7 +1,7 @@
 /**
  * Compares the CPU time and bytes of private and public releases of the same program.
  *
- *   npm run bench:private [-- --program PATH] [--rounds N] [--no-node]
+ *   npm run bench -- private [-- --program PATH] [--rounds N] [--no-node]
  *
  * The default program is this Node binary: in one large file, encryption weighs most against the
  * other work. The two networks take turns, and repeated figures are medians. Needs Linux.

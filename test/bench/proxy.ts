@@ -16,7 +16,7 @@ import { reservePort } from '../support/ports.ts'
 /**
  * Compares both proxies, with measurement on, to nginx in front of the same small Node app.
  *
- *   npm run bench:proxy [-- --rounds 5] [--seconds 4] [--connections 32] [--bytes 5]
+ *   npm run bench -- proxy [-- --rounds 5] [--seconds 4] [--connections 32] [--bytes 5]
  *
  * Needs wrk and nginx. The proxies take turns, and each figure is the median of the rounds. Fails
  * if a request fails or is not counted.

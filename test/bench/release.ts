@@ -1,7 +1,7 @@
 /**
  * Measures the CPU time of `release` against zstd, and its download sizes against b684761.
  *
- *   npm run bench:release [-- PROGRAM...] [--rows LIST] [--files N] [--bin DIR]
+ *   npm run bench -- release [-- PROGRAM...] [--rows LIST] [--files N] [--bin DIR]
  *
  * A PROGRAM is one of the names below, `files` for a generated tree and its install on a node,
  * `image` for a generated image of 450 MB (needs umoci), or

@@ -12,7 +12,7 @@ import { readFlags } from '../support/flags.ts'
 /**
  * Measures how one statement propagates through 1,000 to 1,000,000 nodes.
  *
- *   npm run bench:scale -- [--most 1000000] [--seed 1]
+ *   npm run bench -- scale [--most 1000000] [--seed 1]
  *
  * Up to 10,000 nodes, the real gossip code runs in simulated time and validates a simplified model;
  * larger networks use only the model. A hop takes 20 to 280 ms. Byte counts exclude transport

@@ -14,7 +14,7 @@ import { readFlags } from '../support/flags.ts'
 /**
  * Compares release distribution over limited uplinks with one HTTP server and BitTorrent.
  *
- *   npm run bench:spread [-- --receivers 8,16,32] [--mb 20] [--uplink 10] [--only upswell,http]
+ *   npm run bench -- spread [-- --receivers 8,16,32] [--mb 20] [--uplink 10] [--only upswell,http]
  *
  * One seed and N receivers each run in an isolated network namespace with a capped uplink (Mbit/s).
  * All start at once, which is harder than a real, staggered release. Needs Linux, root, ip and tc.

@@ -18,7 +18,7 @@ import {
 /**
  * Compares statement admission with raw signature verification.
  *
- *   npm run bench:trust
+ *   npm run bench -- trust
  *
  * Admits 10,000 releases, each signed 3 of 5, in batches of 64 as a node does, but without disk
  * writes. The baseline is sodium verifying the same 30,000 signatures. Unbatched `admit` is also

@@ -18,7 +18,7 @@ test('every test file but those of real programs runs in CI or before a release'
     files.filter((file) => !run.has(file) && !file.includes('/acceptance/')),
     []
   )
-  for (const line of ['test:outages --incidents', 'test:mutants', 'test:seeded'])
+  for (const line of ['outages --incidents', 'mutants', 'seeded'])
     t.ok(
       steps.commands.some((command) => command.line === line),
       line
@@ -27,7 +27,7 @@ test('every test file but those of real programs runs in CI or before a release'
 
 test('the parts of the histories play each of the 2,000 seeds once', (t) => {
   const seeds = releaseSteps([]).commands.flatMap(({ line }) => {
-    const [, from = 0, runs = 0] = /^test:histories --from (\d+) --runs (\d+)$/.exec(line) ?? []
+    const [, from = 0, runs = 0] = /^histories --from (\d+) --runs (\d+)$/.exec(line) ?? []
     return Array.from({ length: Number(runs) }, (_, index) => Number(from) + index)
   })
   t.alike(

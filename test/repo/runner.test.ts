@@ -220,7 +220,7 @@ test('`.ci/run` runs `npm test` and then the rest, and fails if either does', (t
     t.alike(ci(args), [0, ...bothRuns(args)])
   for (const failing of ['test', 'rest']) t.alike(ci('', failing), [1, ...bothRuns('')])
   for (const args of ['--suite opt-in --shard 2/6', '--shard 1/2 compat'])
-    t.alike(ci(args), [0, `npm run --silent test:all -- ${args}`])
+    t.alike(ci(args), [0, `npm run --silent suite -- all ${args}`])
 })
 
 test('every job runs, and never more than two fleets at once', async (t) => {

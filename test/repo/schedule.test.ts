@@ -1,8 +1,9 @@
 /** Every suite, scenario and test file is in `.ci/run` or in the weekly run of the opt-in suites. */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import test from 'brittle'
+import { benchmarkCatalog, suiteCatalog } from '../support/run/catalog.ts'
 import { optInCommands, optInSuites, shellCommandOf } from '../support/run/commands.ts'
 import { selectFiles, suites } from '../support/run/files.ts'
 import { slowFiles } from '../support/run/slow.ts'
@@ -12,7 +13,7 @@ import { sourceFiles } from '../support/sources.ts'
 const { scripts } = JSON.parse(readFileSync('package.json', 'utf8')) as {
   scripts: Record<string, string>
 }
-const weekly = optInCommands('full').map(({ line }) => shellCommandOf(line, scripts))
+const weekly = optInCommands('full').map(({ line }) => shellCommandOf(line))
 const ciSuites = ['default', 'rest'] as const
 const sources = sourceFiles('test')
 const compiled = (file: string): string => `dist/${file.replace(/\.ts$/, '.js')}`
@@ -20,13 +21,32 @@ const read = (file: string): string => readFileSync(file, 'utf8')
 const isScheduled = (file: string): boolean =>
   weekly.some((command) => command.includes(compiled(file)))
 
-test('every test script is one of the opt-in suites, or part of `.ci/run`', (t) => {
-  const others = ['test:all', 'test:e2e', 'test:gate', 'test:opt-in', 'test:release']
-  const names = Object.keys(scripts).filter(
-    (name) => name.startsWith('test:') || name in optInSuites
-  )
-  t.alike(names.toSorted(), [...Object.keys(optInSuites), ...others].toSorted())
+const choose = (...args: string[]) =>
+  spawnSync(process.execPath, ['dist/test/support/choose.js', ...args], { encoding: 'utf8' })
+
+test('every suite is opt-in, part of `.ci/run` or a demonstration', (t) => {
+  const others = ['all', 'e2e', 'gate', 'opt-in', 'demo-eras', 'demo-params']
+  t.alike(Object.keys(suiteCatalog).toSorted(), [...Object.keys(optInSuites), ...others].toSorted())
   for (const command of weekly) t.absent(command.includes('npm run'), `${command} does not build`)
+})
+
+test('two of a dozen scripts list and run the suites and benchmarks', (t) => {
+  t.ok(Object.keys(scripts).length <= 12)
+  t.alike(
+    Object.values(benchmarkCatalog)
+      .map(({ command }) => command.split(' ').at(-1))
+      .toSorted((a = '', b = '') => a.localeCompare(b)),
+    sources
+      .filter((file) => /^test\/bench\/[\w-]+\.ts$/.test(file))
+      .map(compiled)
+      .toSorted((a, b) => a.localeCompare(b))
+  )
+  t.ok(/^ {2}chaos +.*\(needs root.*minutes\)$/m.test(choose('suite').stdout))
+  t.ok(choose('bench').stdout.includes('\n  proxy '))
+  t.ok(choose('suite', 'wire', '--help').stdout.includes('--messages'), 'flags reach the suite')
+  t.is(choose('suite', 'wire', '--a flag').status, 2, 'and so does its exit code')
+  const unknown = choose('bench', 'constructor')
+  t.alike([unknown.status, unknown.stderr.includes('no bench "constructor"')], [2, true])
 })
 
 test('every test file is in a scheduled run', (t) => {
@@ -67,7 +87,7 @@ test('every suite that is a program is in a scheduled run', (t) => {
   t.alike(
     programs.filter((file) => !isScheduled(file) && !isStartedByTest(file)),
     [],
-    'add each to package.json and to test/support/run/commands.ts'
+    'add each to catalog.ts and commands.ts in test/support/run'
   )
 })
 

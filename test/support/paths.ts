@@ -13,5 +13,5 @@ export function binPath(program: 'ota-node' | 'ota-publish'): string {
   return distPath(`bin/${program}.js`)
 }
 
-/** Other Node binaries, supplied by `.ci/run` and `npm run test:encoder`. */
+/** Other Node binaries, supplied by `.ci/run` and `npm run suite -- encoder`. */
 export const otherNodes = (process.env['OTA_OTHER_NODES'] ?? '').split(delimiter).filter(Boolean)

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { hasCurrentBundle } from '../../lib/cli/load-program.ts'
 import { readFlags } from './flags.ts'
 import { distPath, repoRoot } from './paths.ts'
@@ -37,7 +36,7 @@ import { sourceFiles } from './sources.ts'
  *
  * `--seed` changes the generated cases, which are otherwise the same on every machine. The suite
  * `all` includes lint and short runs of the opt-in suites, and `rest` is `all` without `default`
- * and `slow`. With `opt-in`, parts select scripts. `release` runs the steps of the check before a
+ * and `slow`. With `opt-in`, parts select suites. `release` runs the steps of the check before a
  * release that have not yet passed on this code, and `--list` only names them.
  */
 const options = {
@@ -134,10 +133,7 @@ function record(name: string, outcome: Outcome): void {
 
 function commandJob({ line, lane, ...kind }: Command, given: Settings): Job {
   const settings = kind.isSimulation === true ? { ...given, node: simulationNode } : given
-  const { scripts } = JSON.parse(readFileSync('package.json', 'utf8')) as {
-    scripts: Record<string, string>
-  }
-  const command = shellCommandOf(line, scripts)
+  const command = shellCommandOf(line)
   return { lane, run: async () => record(line, await runCommand(line, command, settings)) }
 }
 
@@ -196,7 +192,7 @@ async function checkRelease({ parts, seed, shard, onlyLists }: Selection): Promi
     !passed.hasPassed(step) &&
     (parts.length === 0 || parts.some((part) => step.includes(part)))
 
-  // As in `test:long`.
+  // As in `npm run suite -- long`.
   process.env['TEST_DEATHS'] ??= '12'
   await runTogether(batchesOf(files.filter(isDue)), [], seed)
   const due = commands.filter(({ line }) => isDue(line))
@@ -274,7 +270,7 @@ function printSummary({ suite, parts }: Selection): void {
     print(`security ${scenarioLine(listedScenarios(), results)}`)
   } else if (parts.length === 0) {
     print(`Ran ${outcomes.size} test files in ${process.uptime().toFixed(0)} seconds.`)
-    print('"npm run test:all" adds lint and the slower tests.')
+    print('"npm run suite -- all" adds lint and the slower tests.')
   }
   const quickFiles = [...outcomes].filter(([file]) => isQuick(file))
   for (const warning of heavyFileWarnings(new Map(quickFiles))) print(warning)

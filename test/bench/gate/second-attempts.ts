@@ -1,4 +1,4 @@
-/** The rows of `bench:gate` for a failing route, and for the good releases that resemble it. */
+/** The rows of `npm run bench -- gate` for a failing route, and for the good releases that resemble it. */
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import { routeFaults, runRouteFaults, type RouteRun } from '../../support/core/slow-starts.ts'
 

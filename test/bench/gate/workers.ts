@@ -1,4 +1,4 @@
-/** The rows of `bench:gate` for queue workers, which are judged by output, activity and crashes. */
+/** The rows of `npm run bench -- gate` for queue workers, which are judged by output, activity and crashes. */
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { crashingWorkers, runCrashingWorker } from '../../support/core/crashing-workers.ts'
 import { runWorker, workers, type WorkerRun } from '../../support/core/workers.ts'

@@ -1,6 +1,6 @@
 /**
  * Demonstrates an era on five real nodes. Scheduling is refused while two lack support; after they
- * upgrade, all switch at the same block. `npm run demo:eras -- [--json] [--keep]`.
+ * upgrade, all switch at the same block. `npm run suite -- demo-eras [--json] [--keep]`.
  */
 import { DemoReporter } from '../reporter.ts'
 import { runDemo } from '../run-demo.ts'

@@ -1,6 +1,6 @@
 /**
  * Updates parameters on five running nodes, then publishes bad ones that the gate halts and rolls
- * back. `npm run demo:params -- [--nodes N] [--json] [--keep]`.
+ * back. `npm run suite -- demo-params [--nodes N] [--json] [--keep]`.
  */
 import { Ceremony } from '../ceremony.ts'
 import { Fleet } from '../fleet.ts'

@@ -113,13 +113,13 @@ export const featureReleases: readonly Release[] = releases.slice(releases.index
 /** The releases that have everything in `servers.ts`. */
 export const serverReleases: readonly Release[] = releases.slice(releases.indexOf(releaseC0fb483))
 
-/** For a loop that runs each release: the oldest and the newest, or all under `test:compat`. */
+/** For a loop that runs each release: the oldest and the newest, or all under `npm run suite -- compat`. */
 export function sampleOf(all: readonly Release[]): readonly Release[] {
   if (process.env['TEST_RELEASES'] === 'all') return all
   return all.filter((_, index) => index === 0 || index === all.length - 1)
 }
 
-/** For a loop that runs each release for minutes: the newest, or all under `test:compat`. */
+/** For a loop that runs each release for minutes: the newest, or all under `npm run suite -- compat`. */
 export function newestOf(all: readonly Release[]): readonly Release[] {
   return process.env['TEST_RELEASES'] === 'all' ? all : all.slice(-1)
 }

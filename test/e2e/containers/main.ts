@@ -1,4 +1,4 @@
-// `npm run test:containers`: compares a node with podman, releases images under load and behind
+// `npm run suite -- containers`: compares a node with podman, releases images under load and behind
 // firewalls, and upgrades a systemd unit through `activate`.
 import { spawnSync } from 'node:child_process'
 import { namesFlag, readFlags } from '../../support/flags.ts'

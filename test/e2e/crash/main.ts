@@ -7,7 +7,7 @@ import { runCrashCase } from './process-runner.ts'
 import { readFlags } from '../../support/flags.ts'
 
 /**
- * Entry point of `npm run test:crash`. Kills the simulated daemon after every journal write and
+ * Entry point of `npm run suite -- crash`. Kills the simulated daemon after every journal write and
  * command, and again during recovery; kills real daemons with SIGKILL at every edge. Exits with 1
  * if any run ends in an inconsistent state. `--jobs` is the number of real daemons at a time.
  * `--sample N` runs only N of the cases with real daemons, and no simulation.

@@ -1,4 +1,4 @@
-// One real node each, fed by bundles. `test:long` has the same on fleets.
+// One real node each, fed by bundles. `npm run suite -- long` has the same on fleets.
 import test, { type TestContext } from 'brittle'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// The guide's chat, with short timers. `npm run test:defaults` runs five instances with the real ones.
+// The guide's chat, with short timers. `npm run suite -- defaults` runs five instances with the real ones.
 import test from 'brittle'
 import createTestnet from '@hyperswarm/testnet'
 import { ChatInstance, chatVersion } from '../../support/library/chat-instance.ts'

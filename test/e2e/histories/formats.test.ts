@@ -1,4 +1,4 @@
-/** A sample of `npm run test:histories -- --formats`. */
+/** A sample of `npm run suite -- histories --formats`. */
 import test from 'brittle'
 import { describeAlarm } from '../../../lib/cli/node/views/alarms.ts'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'

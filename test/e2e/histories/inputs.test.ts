@@ -1,4 +1,4 @@
-/** Chosen histories with inputs. `npm run test:histories -- --inputs` plays random ones. */
+/** Chosen histories with inputs. `npm run suite -- histories --inputs` plays random ones. */
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { InputStep } from '../../support/histories/inputs/event.ts'

@@ -1,4 +1,4 @@
-/** A sample of the histories with followers, and in an open network. `test:histories` plays hundreds. */
+/** A sample of the histories with followers, and in an open network. `npm run suite -- histories` plays hundreds. */
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { drawHistoryIn } from '../../support/histories/hardships.ts'
@@ -12,7 +12,7 @@ for (const [kind, seed, states] of [
 ] as const) {
   test(`the rules hold in a history of the kind ${kind}`, { timeout }, async (t) => {
     const { violation, reached } = await play(drawHistoryIn(kind, seed))
-    t.is(violation?.message, undefined, `npm run test:histories -- --${kind} --seed ${seed}`)
+    t.is(violation?.message, undefined, `npm run suite -- histories --${kind} --seed ${seed}`)
     for (const state of states) t.ok(reached.has(state), state)
   })
 }

@@ -1,6 +1,6 @@
 /**
  * Plays many outages of a service:
- * `npm run test:outages -- [--runs N] [--from SEED] [--bad | --incidents | --machines | --proof | --words | --events] [--trace] [--hashes]`.
+ * `npm run suite -- outages [--runs N] [--from SEED] [--bad | --incidents | --machines | --proof | --words | --events] [--trace] [--hashes]`.
  */
 import { parseArgs } from 'node:util'
 import { playRandomEvents } from '../../support/core/cutover/random-events.ts'

@@ -1,4 +1,4 @@
-/** A sample of `npm run test:outages -- --proof`, and what ends the wait for damaged machines. */
+/** A sample of `npm run suite -- outages --proof`, and what ends the wait for damaged machines. */
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
 import { toShortZ32 } from '../../../lib/core/trust/z32.ts'

@@ -1,4 +1,4 @@
-/** A sample of `npm run test:outages`, and the outages that hit several trials at once. */
+/** A sample of `npm run suite -- outages`, and the outages that hit several trials at once. */
 import test from 'brittle'
 import { toHex } from '../../../lib/core/base/bytes.ts'
 import { fromZ32 } from '../../../lib/core/trust/z32.ts'

@@ -1,4 +1,4 @@
-/** A fixed sample of the histories of variables; `npm run test:histories` plays more. */
+/** A fixed sample of the histories of variables; `npm run suite -- histories` plays more. */
 import test from 'brittle'
 import { fromText, toText } from '../../../lib/core/base/bytes.ts'
 import { MINUTE } from '../../../lib/core/base/units.ts'
@@ -36,7 +36,7 @@ test('servers end with the last values that worked', { timeout: 9 * MINUTE }, as
   const seen = new Set<string>()
   for (const seed of seeds) {
     const { violation, reached } = await playVariables(seed)
-    t.is(violation, null, `npm run test:histories -- --variables --seed ${seed}`)
+    t.is(violation, null, `npm run suite -- histories --variables --seed ${seed}`)
     for (const state of reached) seen.add(state)
   }
   const missed = states.filter((state) => !seen.has(state))

@@ -1,4 +1,4 @@
-/** The seeds of `npm run test:outages -- --words` that have found untrue words. */
+/** The seeds of `npm run suite -- outages --words` that have found untrue words. */
 import test from 'brittle'
 import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
 

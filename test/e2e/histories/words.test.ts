@@ -1,4 +1,4 @@
-/** A sample of `npm run test:outages -- --words`, and the incidents in which the words were once untrue. */
+/** A sample of `npm run suite -- outages --words`, and the incidents in which the words were once untrue. */
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { WordsHistory } from '../../support/histories/words/types.ts'

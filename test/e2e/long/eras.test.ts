@@ -1,4 +1,4 @@
-// Runs the `npm run demo:eras` scenario on five real nodes.
+// Runs the `npm run suite -- demo-eras` scenario on five real nodes.
 import test from 'brittle'
 import createTestnet from '@hyperswarm/testnet'
 import { EraScenario } from '../../demo/eras/scenario.ts'

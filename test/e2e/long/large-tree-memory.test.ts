@@ -6,7 +6,7 @@ import { disk } from '../../support/core/artifact/trees.ts'
 import { writeLargeTree } from '../../bench/large/generate-tree.ts'
 import type { JobResult, Job } from '../../bench/large/worker.ts'
 
-/** File counts of the small and large trees; `npm run bench:large` uses 10,000. */
+/** File counts of the small and large trees; `npm run bench -- large` uses 10,000. */
 const sizes = [250, 1_500] as const
 /** Limits on peak memory, and on cache growth for a tree six times larger. */
 const nodeBytesMax = 250e6

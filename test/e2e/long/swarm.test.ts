@@ -1,4 +1,4 @@
-/** A smaller version of `npm run test:swarm` for the regular suite. */
+/** A smaller version of `npm run suite -- swarm` for the regular suite. */
 import test from 'brittle'
 import { peersInMax, peersOutMax } from '../../../lib/core/base/limits.ts'
 import { isConnected, range, ProcessSwarm } from '../swarm/process-swarm.ts'

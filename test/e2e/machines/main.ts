@@ -1,4 +1,4 @@
-// `npm run test:packages`: installs the .deb and the archive on machines without Node.
+// `npm run suite -- packages`: installs the .deb and the archive on machines without Node.
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, rmSync } from 'node:fs'

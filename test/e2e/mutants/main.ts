@@ -19,7 +19,7 @@ const { values } = readFlags({
 })
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 
-/** The seeds of `test:histories`, those with the fewest servers first. */
+/** The seeds of `npm run suite -- histories`, those with the fewest servers first. */
 function historiesFor({
   needsCluster = false,
   network = 'private',

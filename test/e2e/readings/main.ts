@@ -15,7 +15,7 @@ import {
   type Quality
 } from '../../support/daemon/reading-worlds.ts'
 
-const usage = `npm run test:readings -- [--runs N] [--from SEED] [--only CELLS] [--key] [--open] [--trace]
+const usage = `npm run suite -- readings [--runs N] [--from SEED] [--only CELLS] [--key] [--open] [--trace]
   --runs   releases of each quality in each cell; 100 by default, and at most 20 for signers
   --only   cells whose name contains one of these, such as gauge-2s, 60/h, validators-3: or signers-4-by-epoch
   --key    with "progress" in ota.json: false for a level, and else true

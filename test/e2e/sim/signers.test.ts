@@ -33,7 +33,7 @@ async function outcome(fleet: PeerFleet, untilMs = 3 * HOUR): Promise<string> {
   return `${await fleet.rollOutInQueue(untilMs)} ${fleet.upgraded} ${fleet.rollbacks}`
 }
 
-// `npm run test:readings` has every combination, and more runs.
+// `npm run suite -- readings` has every combination, and more runs.
 for (const [duty, as, seed] of [
   ['by-epoch', 'gauge', 2],
   ['by-epoch', 'counter', 1],

@@ -61,7 +61,7 @@ for (const [members, seeds] of [
   [30, 1]
 ] as const) {
   test(`${members} validators halt a release that casts no vote, and no good one`, async (t) => {
-    // `npm run test:readings` has more runs. Those of a good release are slow with many nodes.
+    // `npm run suite -- readings` has more runs. Those of a good release are slow with many nodes.
     for (const kind of validatorCases.slice(0, members > 10 ? 1 : undefined))
       for (let seed = 1; seed <= seeds; seed++) {
         const progress = seed % 2 === 0 || undefined

@@ -6,7 +6,7 @@ import { readFlags, untimedFlag } from '../../support/flags.ts'
 /**
  * Runs many real nodes on one machine, one process each.
  *
- *   npm run test:swarm -- [--nodes 128]
+ *   npm run suite -- swarm [--nodes 128]
  *
  * Checks that the graph is connected with bounded degree, that a release and a brake reach all
  * nodes within five seconds, and that no node uses more than 200 MB.

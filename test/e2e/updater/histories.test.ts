@@ -1,4 +1,4 @@
-// Real updaters on a virtual clock. `npm run test:histories -- --updaters` plays more histories.
+// Real updaters on a virtual clock. `npm run suite -- histories --updaters` plays more histories.
 import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
 import type { Updater } from '../../../lib/library/updater/types.ts'

@@ -1,4 +1,4 @@
-// What can be checked without building a package. `npm run test:packages` installs real ones.
+// What can be checked without building a package. `npm run suite -- packages` installs real ones.
 import test, { type TestContext } from 'brittle'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'

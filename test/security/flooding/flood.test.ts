@@ -7,7 +7,7 @@ import { person } from '../../support/core/statements.ts'
 import { floods } from './flood.ts'
 import { waitFor } from '../../support/wait.ts'
 
-/** The time this takes is measured by `npm run test:siege`, where nothing else runs. */
+/** The time this takes is measured by `npm run suite -- siege`, where nothing else runs. */
 for (const flood of floods) {
   test(`S114 five thousand ${flood.name}: none is kept, no signature is checked`, (t) => {
     const { offered, looked, held, taken, verified } = flood.play(5_000)

@@ -5,7 +5,7 @@ import { readFlags, untimedFlag } from '../../support/flags.ts'
 /**
  * Runs the attack simulations at a larger scale and times the floods:
  *
- *   npm run test:siege -- [--nodes 2000] [--seed 1]
+ *   npm run suite -- siege [--nodes 2000] [--seed 1]
  */
 const { values } = readFlags({
   options: {

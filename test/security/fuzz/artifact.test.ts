@@ -3,7 +3,7 @@ import test from 'brittle'
 import { EXIT } from '../../../lib/core/base/error-codes.ts'
 import { artifactTargets, fuzz } from './run.ts'
 
-/** A short run for the regular suite; `npm run test:artifact -- --seed X` runs 100,000. */
+/** A short run for the regular suite; `npm run suite -- artifact --seed X` runs 100,000. */
 const runs = 1_500
 
 test('S31 S32 S33 S34 mutated artifact data never yields a different tree', async (t) => {

@@ -2,7 +2,7 @@ import test from 'brittle'
 import { keyTargets } from './key-records.ts'
 import { fuzz } from './run.ts'
 
-// A short run. `npm run test:trust -- --of keys --seed X` does 100,000.
+// A short run. `npm run suite -- trust --of keys --seed X` does 100,000.
 test('1,500 mutated key records and envelopes cause no crash and yield no wrong key', async (t) => {
   const report = await fuzz({ seed: 'npm test', runs: 1_500, of: keyTargets })
   t.alike(report.failures, [])

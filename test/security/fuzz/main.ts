@@ -5,8 +5,8 @@ import { keyTargets } from './key-records.ts'
 /**
  * Runs the trust or artifact fuzzer:
  *
- *   npm run test:trust -- --seed X [--runs N] [--at RUN] [--of keys]
- *   npm run test:artifact -- --seed X [--runs N] [--at RUN]
+ *   npm run suite -- trust --seed X [--runs N] [--at RUN] [--of keys]
+ *   npm run suite -- artifact --seed X [--runs N] [--at RUN]
  *
  * Fails on a crash, wrongly accepted input, a write outside the target folder, memory growth, a
  * slow input or too few distinct error codes.

@@ -6,7 +6,7 @@ import { findAdmissionViolation } from './oracle.ts'
 import { network, samples, startStates } from './corpus.ts'
 import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
 
-/** A short run. `npm run test:trust -- --seed X` does 100,000. */
+/** A short run. `npm run suite -- trust --seed X` does 100,000. */
 const runs = 3_000
 /** The long run requires 25 codes; a short one may miss the rarest. */
 const codesMin = 22

@@ -4,7 +4,7 @@ import { readFlags, untimedFlag } from '../../support/flags.ts'
 /**
  * Sends malformed gossip messages to one node on loopback:
  *
- *   npm run test:wire -- --seed X [--messages 100000]
+ *   npm run suite -- wire --seed X [--messages 100000]
  *
  * Fails if a handler throws, memory grows or an honest peer waits more than two seconds.
  */

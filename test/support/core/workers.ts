@@ -1,4 +1,4 @@
-/** Seeded queue workers under the canary analysis, for its tests and for `bench:gate`. */
+/** Seeded queue workers under the canary analysis, for its tests and for `npm run bench -- gate`. */
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { Activity } from '../../../lib/core/rollout/analysis/activity.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'

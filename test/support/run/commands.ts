@@ -1,8 +1,9 @@
 /** The opt-in suites, which are programs of their own. */
+import { suiteCatalog } from './catalog.ts'
 import type { Lane } from './scheduler.ts'
 
 export interface Command {
-  /** A script of package.json and its arguments. */
+  /** A suite of the catalog and its arguments, or `lint`. */
   readonly line: string
   readonly lane: Lane
   /** Whether it tests nothing that depends on Node's version. */
@@ -18,15 +19,15 @@ interface OptInSuite {
 }
 
 /**
- * By script. Those without a short run need a registry, an emulator or minutes of real time, or have
+ * By name. Those without a short run need a registry, an emulator or minutes of real time, or have
  * test files that run the same code.
  */
 export const optInSuites: Readonly<Record<string, OptInSuite>> = {
-  'test:trust': { full: ['', '--of keys'], short: '--seed 20261120 --runs 300 --untimed' },
-  'test:artifact': { short: '--runs 200 --untimed' },
-  'test:wire': { short: '--messages 1000 --untimed' },
-  'test:siege': {},
-  'test:outages': {
+  trust: { full: ['', '--of keys'], short: '--seed 20261120 --runs 300 --untimed' },
+  artifact: { short: '--runs 200 --untimed' },
+  wire: { short: '--messages 1000 --untimed' },
+  siege: {},
+  outages: {
     full: [
       '',
       '--bad --runs 200',
@@ -38,7 +39,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
     short: '--runs 1',
     isSimulation: true
   },
-  'test:histories': {
+  histories: {
     full: [
       // The default 2,000 seeds, in parts, so that a stopped run loses little.
       // Each part must reach a halt by the gate, which no seed from 1,001 to 1,799 does.
@@ -52,26 +53,26 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
     short: '--clusters --runs 1',
     isSimulation: true
   },
-  'test:readings': {
+  readings: {
     short: '--runs 1 --only gauge-12s,counter-150s,60/h,signers-4-in-turns-counter-keyless',
     isSimulation: true
   },
-  'test:mutants': { short: '--only race,waitsWhenFull' },
-  'test:swarm': { short: '--nodes 8 --untimed', lane: 'fleet' },
-  'test:crash': { short: '--sample 2', lane: 'fleet' },
-  'test:chaos': { full: ['', '--seed 1', '--seed 2 --rendezvous'] },
-  'test:faults': {
+  mutants: { short: '--only race,waitsWhenFull' },
+  swarm: { short: '--nodes 8 --untimed', lane: 'fleet' },
+  crash: { short: '--sample 2', lane: 'fleet' },
+  chaos: { full: ['', '--seed 1', '--seed 2 --rendezvous'] },
+  faults: {
     short: '--only power:write+home:read-only',
     lane: 'fleet'
   },
-  'bench:age': { full: ['', '--untimed'] },
-  'test:slow': {},
-  'test:compat': {},
-  'test:long': {},
-  'test:seeded': {},
-  'test:encoder': {},
-  'test:install': {},
-  'test:acceptance': {
+  age: { full: ['', '--untimed'] },
+  slow: {},
+  compat: {},
+  long: {},
+  seeded: {},
+  encoder: {},
+  install: {},
+  acceptance: {
     full: [
       '',
       '--scenario verdaccio,vite',
@@ -87,26 +88,27 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
       '--scenario secrets,rollback'
     ]
   },
-  'test:clusters': {},
-  'test:containers': {},
-  'test:packages': {},
-  'test:platforms': {},
-  'test:defaults': {}
+  clusters: {},
+  containers: {},
+  packages: {},
+  platforms: {},
+  defaults: {}
 }
 
 export function optInCommands(length: 'short' | 'full'): Command[] {
   return Object.entries(optInSuites).flatMap(
-    ([script, { full = [''], short, lane = 'compute', isSimulation = false }]) => {
+    ([name, { full = [''], short, lane = 'compute', isSimulation = false }]) => {
       const runs = length === 'full' ? full : short === undefined ? [] : [short]
-      return runs.map((args) => ({ line: `${script} ${args}`.trim(), lane, isSimulation }))
+      return runs.map((args) => ({ line: `${name} ${args}`.trim(), lane, isSimulation }))
     }
   )
 }
 
-/** The shell command for a line, without the build with which its script starts. */
-export function shellCommandOf(line: string, scripts: Readonly<Record<string, string>>): string {
+/** The shell command for a line. It does not build. */
+export function shellCommandOf(line: string): string {
+  if (line === 'lint') return 'npm run --silent lint'
   const [name = '', ...args] = line.split(' ')
-  const script = scripts[name]
-  if (script === undefined) throw new Error(`package.json has no script ${name}`)
-  return [script.replace(/^npm run --silent build && /, ''), ...args].join(' ')
+  const suite = suiteCatalog[name]
+  if (suite === undefined) throw new Error(`the catalog has no suite ${name}`)
+  return [suite.command, ...args].join(' ')
 }

@@ -8,10 +8,10 @@ import { slowFiles } from './slow.ts'
 import type { TestResult } from './tap.ts'
 
 /** The opt-in suites whose cases come from seeds or from earlier releases. */
-const scripts: ReadonlySet<string> = new Set(
-  'trust artifact wire siege outages histories readings mutants chaos faults compat seeded'
-    .split(' ')
-    .map((name) => `test:${name}`)
+const names: ReadonlySet<string> = new Set(
+  'trust artifact wire siege outages histories readings mutants chaos faults compat seeded'.split(
+    ' '
+  )
 )
 
 export interface Steps {
@@ -19,11 +19,11 @@ export interface Steps {
   readonly commands: readonly Command[]
 }
 
-/** `test:slow` and `test:long` count file by file, so that a stopped run loses little. */
+/** The suites `slow` and `long` count file by file, so that a stopped run loses little. */
 export function releaseSteps(testFiles: readonly string[]): Steps {
   return {
     files: testFiles.filter((file) => slowFiles.includes(file) || file.includes('/long/')),
-    commands: optInCommands('full').filter(({ line }) => scripts.has(line.split(' ')[0] ?? ''))
+    commands: optInCommands('full').filter(({ line }) => names.has(line.split(' ')[0] ?? ''))
   }
 }
 

@@ -37,7 +37,7 @@ export const slowFiles: readonly string[] = [
   'test/e2e/daemon/bundle-limits.test.ts',
   'test/e2e/daemon/host-limits.test.ts',
   'test/e2e/daemon/input-limits.test.ts',
-  // daemon/self-update, run/shutdown, and the short run of `test:crash`.
+  // daemon/self-update, run/shutdown, and the short run of `npm run suite -- crash`.
   'test/e2e/daemon/shutdown.test.ts',
   'test/e2e/host/launcher/daemon-kill.test.ts',
   // containers/one-node, and test/integration/host/container.
@@ -93,7 +93,7 @@ export const slowFiles: readonly string[] = [
   'test/e2e/updater/newcomers.test.ts',
   // container/container.
   'test/integration/host/container/crun.test.ts',
-  // flooding/reports, and the short runs of `test:artifact`, `test:trust` and `test:wire`.
+  // flooding/reports, and the short runs of `npm run suite -- artifact`, `npm run suite -- trust` and `npm run suite -- wire`.
   'test/e2e/security/flooding/fleet-attacks.test.ts',
   'test/security/feed-load.test.ts',
   'test/security/fuzz/artifact.test.ts',

@@ -42,7 +42,7 @@ interface SocketState {
 /**
  * Batches reads on busy data connections by pausing them briefly, like interrupt moderation in a
  * network card. Otherwise each packet, a fortieth of a block, wakes the whole pipeline. With eight
- * nodes fetching 20 MB at 16 Mbit/s this saves 30% CPU and takes no longer (`bench:spread`).
+ * nodes fetching 20 MB at 16 Mbit/s this saves 30% CPU and takes no longer (`npm run bench -- spread`).
  *
  * Quiet connections are not paused, and faster connections get shorter pauses.
  */

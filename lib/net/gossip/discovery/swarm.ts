@@ -25,7 +25,7 @@ import { inBackground } from '../../../core/base/resource.ts'
 const maxPeers = 2_048
 /**
  * Limit on dials from topic lookups. Four slots are reserved for explicit peers, which hyperswarm
- * does not count: 32 nodes starting together reached up to 18 connections (test:swarm).
+ * does not count: 32 nodes starting together reached up to 18 connections (npm run suite -- swarm).
  */
 const maxLookupConnections = peersOutMax - 4
 /** Redial delays. Static peers repeat the last one indefinitely. */

@@ -1,7 +1,7 @@
 import { SECOND } from '../../../core/base/units.ts'
 
 /**
- * Broadcast parameters. In simulations of 10,000 to a million nodes (`npm run bench:scale`), five
+ * Broadcast parameters. In simulations of 10,000 to a million nodes (`npm run bench -- scale`), five
  * pushes and six announcements reach all but a few nodes in ten thousand. Anti-entropy covers the
  * rest.
  */

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { simulateAttack, fleetAttacks } from '../../../security/flooding/fleet-attacks.ts'
 
-/** `npm run test:siege` runs the same attacks on thousands of nodes. */
+/** `npm run suite -- siege` runs the same attacks on thousands of nodes. */
 for (const siege of fleetAttacks) {
   test(`S37 ${siege.name}`, (t) => {
     const { honest, open, reached, medianMs, lastMs } = simulateAttack(siege, 240, 1)

@@ -1,4 +1,4 @@
-// What `setup --env-file` writes to a home. `npm run test:packages` has the steps that need systemd.
+// What `setup --env-file` writes to a home. `npm run suite -- packages` has the steps that need systemd.
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'

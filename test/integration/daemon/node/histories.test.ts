@@ -1,4 +1,4 @@
-/** A fixed sample of the random histories; `npm run test:histories` plays thousands. */
+/** A fixed sample of the random histories; `npm run suite -- histories` plays thousands. */
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { drawHistory } from '../../../support/histories/hardships.ts'
@@ -44,7 +44,7 @@ test('the rules hold in a sample of histories', { timeout }, async (t) => {
   const seen = new Set<string>()
   for (const seed of seeds) {
     const { violation, reached } = await play(drawHistory(seed))
-    t.is(violation?.message, undefined, `npm run test:histories -- --seed ${seed}`)
+    t.is(violation?.message, undefined, `npm run suite -- histories --seed ${seed}`)
     for (const state of reached.keys()) seen.add(state)
   }
   const missed = states.filter((state) => !seen.has(state))

@@ -1,4 +1,4 @@
-// The restricted unit of a seeder. `test:packages -- --case seeder` runs it under systemd.
+// The restricted unit of a seeder. `npm run suite -- packages --case seeder` runs it under systemd.
 import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

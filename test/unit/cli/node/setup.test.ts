@@ -1,4 +1,4 @@
-// The decisions of `ota-node setup`. `npm run test:packages` runs it under systemd.
+// The decisions of `ota-node setup`. `npm run suite -- packages` runs it under systemd.
 import test from 'brittle'
 import {
   chooseService,

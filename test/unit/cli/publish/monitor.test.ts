@@ -1,4 +1,4 @@
-// The service of `dashboard --install`. `npm run test:packages` runs it under systemd.
+// The service of `dashboard --install`. `npm run suite -- packages` runs it under systemd.
 import { existsSync } from 'node:fs'
 import test from 'brittle'
 import { environmentText } from '../../../../lib/daemon/systemd/monitor-unit.ts'
