@@ -182,7 +182,8 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: '\\.(d\\.ts|bundle\\.mjs|cjs)$|^dist/lib/app/',
+    exclude:
+      '\\.(d\\.ts|bundle\\.mjs|cjs)$|^dist/lib/(library/(network\\.|updater/))?bundle\\.js$|^dist/lib/app/',
     skipAnalysisNotInRules: true,
     enhancedResolveOptions: {
       exportsFields: ['exports'],
