@@ -39,6 +39,8 @@ export interface RouteCounts {
   readonly late: number
   /** Histogram of the successes; see `latencyBucket`. Trailing zeros are omitted. */
   readonly latency: readonly number[]
+  /** The failures that were first counted as successes: streams that broke. Absent if none were. */
+  readonly broken?: number | undefined
   /** The failures and refusals that had a gRPC status. Absent if none had. */
   readonly grpc?: GrpcCounts | undefined
 }
@@ -50,7 +52,7 @@ export interface RouteCounts {
 export type RouteTotals = Readonly<Record<string, RouteCounts>>
 
 /** The sums over all routes. */
-export type OutcomeTotals = Omit<RouteCounts, 'late' | 'latency' | 'grpc'>
+export type OutcomeTotals = Omit<RouteCounts, 'late' | 'latency' | 'broken' | 'grpc'>
 
 /** Collects requests for paths that never worked, such as a scanner's. It has no successes. */
 export const unmatchedRoute = 'unmatched'

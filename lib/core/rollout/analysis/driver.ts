@@ -213,7 +213,7 @@ function beginAttempt(
     replaced: replacedVersion(
       canary,
       upgrade.previous,
-      { before: now.present, usual: then.usual },
+      { before: now.present, usual: then.lasting },
       proven
     ),
     resources,

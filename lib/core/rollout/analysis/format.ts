@@ -51,6 +51,7 @@ const route = json.object<RouteCounts>({
   refusals: ['refused', json.count],
   unanswered: ['unanswered', json.count],
   late: ['late', json.count],
+  broken: ['broken', json.optional(json.count)],
   latency: ['latency', shortHistogram],
   grpc: ['grpc', json.optional(json.record(json.count))]
 })

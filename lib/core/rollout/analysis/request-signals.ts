@@ -8,6 +8,7 @@ import { countAbove, countFrom, cutoffAt, interpolatedMs } from './histogram.ts'
 import {
   allRequests,
   asOneRoute,
+  failsAfterAnswering,
   hasRoutes,
   hasWorked,
   isUserRoute,
@@ -212,19 +213,21 @@ function pooledRateRules(
     .map(([name, route]) => ({
       name,
       failed: Math.min(bad(route), total(route)),
-      requests: total(route)
+      requests: total(route),
+      swings: failsAfterAnswering(route)
     }))
   const all = users.reduce(addTallies, noTally)
   if (all.requests < minRequests) return { rules: new Map(), fallback: null }
   const worse = new Set(users.filter((route) => isAbove(route, all)))
   const bound = boundOf(users.filter((route) => !worse.has(route)).reduce(addTallies, noTally))
-  const ruleAt = (rate: number): Rule | null => {
-    const limit = capped(tolerated(rate, margins), rate, margins)
+  const ruleAt = (rate: number, swings = false): Rule | null => {
+    const usual = tolerated(rate, margins)
+    const limit = swings ? usual : capped(usual, rate, margins)
     return limit < 1 ? { bad, total, limit, controlBad: bad, margins } : null
   }
   const rules = users.map((route) => {
     const own = worse.has(route) ? boundOf(route) : route.failed / route.requests
-    return [route.name, ruleAt(Math.max(bound, own))] as const
+    return [route.name, ruleAt(Math.max(bound, own), route.swings)] as const
   })
   return { rules: new Map(rules), fallback: ruleAt(bound) }
 }
@@ -244,14 +247,15 @@ function singleRateRules(
 }
 
 function rateRule(old: RouteCounts, bad: Counter, total: Counter, margins: Margins): Rule {
-  return { bad, total, limit: limitOf(bad(old), total(old), margins), controlBad: bad, margins }
+  const limit = limitOf(bad(old), total(old), margins, failsAfterAnswering(old))
+  return { bad, total, limit, controlBad: bad, margins }
 }
 
-function limitOf(bad: number, total: number, margins: Margins): number {
+function limitOf(bad: number, total: number, margins: Margins, swings = false): number {
   const rate = Math.min(1, bad / total)
   const bound = upperBound(rate, total)
   const limit = Math.max(margins.ratio * rate, bound + margins.absolute)
-  return capped(limit, bound, margins)
+  return swings ? limit : capped(limit, bound, margins)
 }
 
 function capped(limit: number, rate: number, { absolute }: Margins): number {

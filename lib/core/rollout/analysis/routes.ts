@@ -27,6 +27,14 @@ export function isUserRoute(name: string): boolean {
   return !isProbe
 }
 
+/**
+ * Whether most of its failures are streams that broke. Those count as successes for up to a minute
+ * first, so their share swings with the times at which clients connect.
+ */
+export function failsAfterAnswering({ broken = 0, failures }: RouteCounts): boolean {
+  return 2 * broken > failures
+}
+
 export function hasWorked(route: RouteCounts): boolean {
   return 2 * route.successes > requestsOf(route)
 }

@@ -82,9 +82,14 @@ export function addRouteCounts(a: RouteCounts, b: RouteCounts): RouteCounts {
     refusals: a.refusals + b.refusals,
     unanswered: a.unanswered + b.unanswered,
     late: a.late + b.late,
-    latency: addHistograms(a.latency, b.latency)
+    latency: addHistograms(a.latency, b.latency),
+    ...brokenField((a.broken ?? 0) + (b.broken ?? 0))
   }
   return (a.grpc ?? b.grpc) ? { ...sum, grpc: combineGrpcCounts(a.grpc, b.grpc, 1) } : sum
+}
+
+function brokenField(broken: number): Pick<RouteCounts, 'broken'> {
+  return broken > 0 ? { broken } : {}
 }
 
 function addRoutes(a: Sample['routes'], b: Sample['routes']): Sample['routes'] {
@@ -160,13 +165,14 @@ function routesBetween(before: RouteTotals, after: RouteTotals): Sample['routes'
   const routes = new Map<string, RouteCounts>()
   for (const [name, totals] of Object.entries(after)) {
     const old = earlier.get(name) ?? emptyRoute
-    const increase = (key: Exclude<keyof RouteCounts, 'latency' | 'grpc'>): number =>
+    const increase = (key: Exclude<keyof RouteCounts, 'latency' | 'broken' | 'grpc'>): number =>
       Math.max(0, totals[key] - old[key])
     const outcomes = {
       successes: increase('successes'),
       failures: increase('failures'),
       refusals: increase('refusals'),
-      unanswered: increase('unanswered')
+      unanswered: increase('unanswered'),
+      ...brokenField((totals.broken ?? 0) - (old.broken ?? 0))
     }
     const answered = outcomes.successes + outcomes.failures + outcomes.refusals
     if (answered + outcomes.unanswered === 0) continue

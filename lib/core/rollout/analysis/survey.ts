@@ -4,6 +4,7 @@ import { minRequests } from '../plan/analysis-settings.ts'
 import { quantileMs } from './histogram.ts'
 import {
   allRequests,
+  failsAfterAnswering,
   hasRoutes,
   isUserRoute,
   lostOf,
@@ -27,6 +28,8 @@ export interface Survey {
   readonly usual: Sample
   /** The same, except that a route whose incident goes on has its counts of that incident. */
   readonly present: Sample
+  /** What remains of `present` when failures stop: an incident that comes and goes has only paused. */
+  readonly lasting: Sample
   /** The routes whose incident goes on. */
   readonly risen: ReadonlySet<string>
 }
@@ -71,7 +74,9 @@ export function survey(parts: readonly Sample[]): Survey {
   }
   const usual = select(usualParts)
   const present = risen.size === 0 ? usual : select(presentParts)
-  return { usual, present, risen }
+  const recurs = (name: string): boolean => divisions.get(name)?.isRecurring === true
+  const lasting = [...risen].every(recurs) ? present : withPresent(usual, present, recurs)
+  return { usual, present, lasting, risen }
 }
 
 function sum(parts: readonly Sample[]): Sample {
@@ -104,8 +109,14 @@ function divideRoutes(
       calmFrom < parts.length && failsFarLess(between(calmFrom), between(from, calmFrom))
     return division && hasEnded ? { ...division, incidentFrom: null } : division
   }
-  const divisions = new Map([...whole.routes.keys()].map((name) => [name, divideTogether([name])]))
-  const rest = [...divisions.keys()].filter((name) => !divisions.get(name) && isUserRoute(name))
+  const divisible = [...whole.routes].flatMap(([name, one]) =>
+    failsAfterAnswering(one) ? [] : name
+  )
+  const divisions = new Map<string, Division | null>(
+    [...whole.routes.keys()].map((name) => [name, null])
+  )
+  for (const name of divisible) divisions.set(name, divideTogether([name]))
+  const rest = divisible.filter((name) => !divisions.get(name) && isUserRoute(name))
   const all = userTally(whole)
   for (const failsMore of [true, false]) {
     const names = rest.filter((name) => isAbove(tallyOf(whole, name), all) === failsMore)

@@ -64,6 +64,8 @@ export interface Division {
   readonly isUsual: readonly boolean[]
   /** The index from which an incident that goes on has had its present level. */
   readonly incidentFrom: number | null
+  /** Whether that incident comes and goes. */
+  readonly isRecurring: boolean
 }
 
 /** Consecutive entries of a series that fail alike. */
@@ -89,7 +91,8 @@ export function divide(series: readonly Tally[], durationsMs: readonly number[])
   const isEnding =
     before !== undefined && lastMs > 0 && lastMs <= lastReadingMs && isAbove(before, last)
   const current = last.end === series.length && !isEnding ? last.from : null
-  return { isUsual, incidentFrom: recurringFrom(isUsual, durationsMs) ?? current }
+  const from = recurringFrom(isUsual, durationsMs)
+  return { isUsual, incidentFrom: from ?? current, isRecurring: from !== null }
 }
 
 /** Joins the most similar neighbours, until all that remain clearly differ. */

@@ -22,6 +22,7 @@ class Counts {
   unanswered = 0
   late = 0
   readonly latency: number[] = []
+  declare broken?: number
   declare grpc?: Record<string, number>
 }
 
@@ -181,6 +182,7 @@ function withdrawSuccess(counts: Counts | null, bucket: number): void {
   const inBucket = counts?.latency[bucket] ?? 0
   if (counts === null || inBucket === 0) return
   counts.successes--
+  counts.broken = (counts.broken ?? 0) + 1
   counts.latency[bucket] = inBucket - 1
 }
 

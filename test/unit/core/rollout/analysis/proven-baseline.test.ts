@@ -9,6 +9,7 @@ import * as driver from '../../../../../lib/core/rollout/analysis/driver.ts'
 import { keepBaseline, withProof } from '../../../../../lib/core/rollout/analysis/kept-baseline.ts'
 import type { Usage } from '../../../../../lib/core/rollout/analysis/resources.ts'
 import { sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
+import { survey } from '../../../../../lib/core/rollout/analysis/survey.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
 import {
@@ -241,4 +242,20 @@ test('variables are not refused for a crawler, or for a route that was already f
   t.is(healthy().serve({ pay: 30 }).tryVariables({ pay: 30 }), 'passed')
   t.is(healthy().serve({ pay: 30 }).serve({}, MINUTE).tryVariables({ pay: 30 }), 'failed')
   t.is(healthy().serve({ home: 120, pay: 30 }).tryVariables({ home: 120, pay: 30 }), 'failed')
+})
+
+test('a pause in the failures ends an incident, unless that comes and goes', (t) => {
+  // Payments fail in every second window, and the cart only at the end.
+  const { present, lasting } = survey(
+    Array.from({ length: 16 }, (_, at) =>
+      sampleOf({ pay: at % 2 ? 30 : 0, cart: at > 12 ? 25 : 0 })
+    )
+  )
+  const failures = [present, lasting].map(({ routes }) =>
+    ['POST /pay', 'GET /cart'].map((name) => routes.get(name)?.failures)
+  )
+  t.alike(failures, [
+    [240, 75],
+    [240, 0]
+  ])
 })

@@ -59,7 +59,8 @@ function serve(node: AnalysedNode, site: Site, forMs: number): void {
 }
 
 test('streams that both versions cut after a fixed time cause no rollback', (t) => {
-  for (let seed = 1; seed <= 12; seed++) {
+  // In the later seeds, the share of broken streams swings most with the times of the connections.
+  for (const seed of [...Array.from({ length: 12 }, (_, at) => at + 1), 46, 52, 73, 86, 97]) {
     const random = new SeededRandom(seed)
     const pick = (...values: number[]): number => values[Math.floor(random.next() * values.length)]!
     const timeoutS = pick(10, 15, 30, 59, 120, 300)
