@@ -268,6 +268,9 @@ export function playScenario(sim: SimulatedHost, { plot, left }: UpgradeScenario
       })
     } else if (isUpgraded && plot === 'loss') sim.dispatch({ tag: 'rollback', acceptLoss: true })
     else if (plot === 'crash' && op?.state === 'trial') crash(sim)
+    // After a boot the node tests the old version first, and the daemon offers no upgrade meanwhile.
+    else if (plot === 'crash' && sim.state.isRebooted && isCheckingOldVersion(sim))
+      sim.advance(60_000)
     else if (plot === 'again') sim.dispatch({ tag: 'restart' })
     else if (plot === 'shadow') {
       sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
@@ -315,6 +318,10 @@ function isFinished({ state, done }: SimulatedHost, plot: Script): boolean {
     default:
       return done.length === 0
   }
+}
+
+function isCheckingOldVersion({ state }: SimulatedHost): boolean {
+  return state.op === null && state.failure?.kind === 'checking-old-version'
 }
 
 function crash(sim: SimulatedHost): void {
