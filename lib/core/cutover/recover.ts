@@ -252,6 +252,8 @@ function enterTrial(step: StepBuilder, op: Op): void {
 
 /** Sets the deadline by the time that the release has served. Without a record, that is none. */
 function withServedTime(step: StepBuilder, op: Op, input: RecoveryInput): Op {
+  // A standby that still runs has seen no boot, and its trial goes on as it is.
+  if (isWarm(step, op)) return op
   const { nowMs, state } = step
   const [stop, record] = [lastStop(input), input.lastRun?.record]
   const trial = record?.trial?.op === op.op ? { ...record.trial, atMs: record.atMs } : null
