@@ -54,7 +54,7 @@ export interface AnalysisFacts {
   readonly predatesRelease: boolean
   /**
    * The previous version was in an incident or unproven, and failed clearly more requests just before
-   * the switch. Or it was unproven, and had the same finding.
+   * the switch. Or it was unproven, and had the same finding in anything but failed requests.
    */
   readonly isOldVersionNoBetter: boolean
   /** The rollout is complete, or the signers have widened it to all nodes. */

@@ -395,7 +395,7 @@ export class World implements ServerWorld, Playable<Server> {
     const isRight = (server: Server): boolean => {
       const release = checker.find(server.runs)
       if (last.isDeliverable) return release === last
-      if (this.#keepsUnreadyFix(server) || this.#hasNoBetterVersion(server)) return true
+      if (this.#keepsUnreadyFix(server)) return true
       const current = checker.inService(network.hosts)
       if (current === undefined || current.isRestricted || server.isRestrained) return true
       // A server that the release in service has failed on, or a later one, waits for a fix.
@@ -443,12 +443,6 @@ export class World implements ServerWorld, Playable<Server> {
       checker.fail('convergence', `the last release is ${last.seq}, and ${text}`)
     }
     return last
-  }
-
-  /** Its release and the one before fail requests alike, so only a person's command can help. */
-  #hasNoBetterVersion({ app: { pointer } }: Server): boolean {
-    const both = [pointer?.release, pointer?.prev?.release].map((name) => this.checker.find(name))
-    return both.every((one) => one?.build.quality === 'errors') && both[0]?.isStopped === false
   }
 
   /** A release that was taken while the group was down stays until the next one. */

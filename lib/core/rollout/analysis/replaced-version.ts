@@ -117,7 +117,7 @@ export function wasWorse({ before, since, isProven }: ReplacedVersion): boolean 
   return isAbove(lostTally(before, isProven), since, worseLimits)
 }
 
-/** Whether a rollback would do harm, or would only return to an unproven release with the same fault. */
+/** Whether a rollback would do harm, or may do so because an unproven release had the same finding. */
 export function isOldVersionNoBetter(analysis: Analysis, settings: AnalysisSettings): boolean {
   const { replaced } = analysis
   if (replaced === undefined) return false
@@ -125,6 +125,8 @@ export function isOldVersionNoBetter(analysis: Analysis, settings: AnalysisSetti
   const { before, since, isProven } = replaced
   if (isProven || isAbove(since, lostTally(before, isProven))) return false
   if (analysis.signal === outputSignal) return replaced.hasPrintedMore
-  const observed = regressedSignal(analysis, settings)?.observe(before)
-  return observed !== undefined && isBeyondLimit(observed)
+  const signal = regressedSignal(analysis, settings)
+  // Failed requests were compared above. A release that fails as many is halted, which ends both.
+  if (signal === null || signal.duringWarmUp === 'gross') return false
+  return isBeyondLimit(signal.observe(before))
 }

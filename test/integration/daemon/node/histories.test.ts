@@ -125,7 +125,7 @@ test('no server stays on an unproven release whose successor fails', { timeout }
   ])
   const canary = /(\S+) starts 2$/m.exec(events)![1]!
   const starts = events.slice(0, events.indexOf('faults stop')).split(`${canary} starts `)
-  t.is(starts.map((text) => text[0]).join(''), ' 12321')
+  t.is(starts.map((text) => text[0]).join(''), ' 1232321', 'after two attempts at the successor')
 })
 
 test('a canary that returns takes turns with its replacement', { timeout }, async (t) => {

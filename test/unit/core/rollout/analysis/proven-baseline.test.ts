@@ -193,13 +193,18 @@ test('an incident whose end the release has seen excuses nothing', (t) => {
 test('a release is compared with the last proven version, after any number of others', (t) => {
   const superseded = (): Server => healthy().install(two).serve(third, MINUTE)
   t.is(superseded().install(three).serve({}).result, 'passed')
-  t.is(superseded().install(three).serve(third).result, 'asks')
+  t.is(superseded().install(three).serve(third).result, 'regressed', 'the same fault')
+  const [sixth, twelfth] = [
+    { home: 20, cart: 8, pay: 5 },
+    { home: 10, cart: 4, pay: 2 }
+  ]
+  t.is(superseded().install(three).serve(sixth).result, 'asks', 'a partial fix')
   t.is(
     superseded()
       .install(three)
-      .serve(third, 90 * MINUTE)
+      .serve(sixth, 90 * MINUTE)
       .install(four)
-      .serve(third).result,
+      .serve(twelfth).result,
     'asks'
   )
   t.is(superseded().install(three).serve({ home: 120, cart: 50 }).result, 'regressed')
