@@ -265,7 +265,8 @@ export class SharedSwarm implements SwarmAdapter {
     // A swarm that does not show its DHT and its peers has to do the dialling.
     const client = this.#swarm.dht === undefined || this.#swarm.peers === undefined
     const discovery = this.#swarm.join(topic, { server: true, client })
-    const flushed = discovery.flushed()
+    // A wrapper that an app wrote for an earlier version may lack this method.
+    const flushed = (discovery as Partial<Discovery>).flushed?.() ?? Promise.resolve()
     if (this.#lookups === 0) void flushed.then(() => this.#lookups === 0 && this.#findPeers(), noop)
     return {
       refresh: () => discovery.refresh(),
