@@ -480,7 +480,7 @@ export function beginAnalysis(
     watchMs: 0,
     windows: 0,
     baseline: retried?.baseline ?? baseline,
-    replaced: start.replaced,
+    ...(start.replaced && { replaced: start.replaced }),
     control: emptySample,
     canary: emptySample,
     recent: emptySample,
