@@ -69,6 +69,7 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
     'lib/host/launcher/hold/forwarding.ts',
     'lib/host/launcher/hold/headers.ts',
     'lib/host/launcher/hold/proxy.ts',
+    'lib/host/launcher/measure/closing-lines.ts',
     'lib/host/launcher/measure/failure-words.ts',
     'lib/host/launcher/port-guard.ts',
     'lib/host/system/proc.ts',

@@ -25,11 +25,14 @@ function bundleInto(project: string, adapter: string): void {
     bundle: true,
     format: 'cjs',
     loader: { '.wasm': 'binary' },
-    external: ['b4a'],
+    external: ['b4a', 'bare-zlib'],
     inject: [distPath('lib/library/bare/text-decoder.js')],
     define: { 'import.meta.url': '""' },
     banner: { js: 'class TextEncoder { encodeInto() {} }' },
-    alias: Object.fromEntries(files.map((file) => [file, join(repoRoot, 'node_modules', file)])),
+    alias: {
+      'node:zlib': 'bare-zlib',
+      ...Object.fromEntries(files.map((file) => [file, join(repoRoot, 'node_modules', file)]))
+    },
     platform: 'node',
     write: false
   })
@@ -71,7 +74,7 @@ test('TextDecoder decodes and refuses the same bytes', socketTimeout, async (t) 
 
 test('brotli decodes and refuses the same streams', socketTimeout, async (t) => {
   if (skipWithoutBare(t)) return
-  const project = await bareProject(t, 'b4a')
+  const project = await bareProject(t, 'b4a', 'bare-zlib')
   bundleInto(project, 'zlib')
   const cases = sample(
     fc.record({

@@ -74,6 +74,6 @@ test("the guide's launcher for Bare takes an update", { timeout: 300_000 }, asyn
   execFileSync('sh', ['-ec', command], { cwd: project })
   const executable = join(await t.tmp(), 'myapp')
   cpSync(join(project, 'out/myapp'), executable)
-  rmSync(project, { recursive: true })
+  for (const name of ['node_modules', 'app']) rmSync(join(project, name), { recursive: true })
   t.alike(await upgrade(t, publisher, [executable]), ['1.0.1', '1.0.2'], 'as an executable')
 })
