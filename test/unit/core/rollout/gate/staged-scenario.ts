@@ -233,7 +233,8 @@ function fakeAggregate({ stages = {}, silent = 0 }: NodeObservations): Aggregate
 function fakeReporters({
   tries = 0,
   controlTries = 0,
-  soloOk
+  soloOk,
+  stages = {}
 }: NodeObservations): ReturnType<PoolView['reporters']> {
   const base = {
     hex: 'aa',
@@ -259,7 +260,17 @@ function fakeReporters({
     metrics: []
   }
   const control = { ...base, arm: 'baseline' as const, live: { ...live, tries: controlTries } }
+  // As in a real pool, a stage that counts successes has their reporters.
+  const passed = Object.entries(stages)
+    .filter(([, [, , failed, , done]]) => done > failed)
+    .map(([stage]) => ({
+      ...base,
+      hex: `b${stage}`,
+      stage: Number(stage),
+      live: { ...live, seq: 5, result: 'ok' as const, tries: 0 }
+    }))
   return [
+    ...passed,
     ...(tries > 0 || soloOk === true ? [{ ...base, live }] : []),
     ...(controlTries > 0 ? [control] : [])
   ]
