@@ -456,9 +456,9 @@ export class Checker {
         (peer) =>
           peer instanceof Server && peer.runs !== null && !peer.isRestrained && this.#isSteady(peer)
       )
-    const isUnopposed = hosts.some((host) => host.process !== null && !hearsServer(host))
+    const isSomeHostCutOff = hosts.some((host) => host.process !== null && !hearsServer(host))
     for (const release of praised) {
-      if (isUnopposed) release.unopposedMs = nowMs
+      if (isSomeHostCutOff) release.unopposedMs = nowMs
       const hasCompleted = (host: Host): boolean =>
         this.knowledge.knows(host, `${host.name} saw ${release.name} complete`, nowMs)
       const wasVouchedFor = release.isVouchedFor

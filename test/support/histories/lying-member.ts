@@ -168,7 +168,7 @@ class LyingWorld extends World {
     for (const release of this.#praised) {
       const hex = toHex(fromZ32(release.name))
       const isOther = (node: { hex: string }): boolean => node.hex !== toHex(this.#liar!.key!)
-      const isUnopposed = ({ pool }: Process): boolean => {
+      const knowsNoOtherWitness = ({ pool }: Process): boolean => {
         const following = [...pool.presence.values()].filter(
           (node) =>
             isOther(node) &&
@@ -178,7 +178,7 @@ class LyingWorld extends World {
         const halts = pool.finalVerdicts(hex).halted.filter(isOther)
         return pool.presence.size > 0 && following.length <= 1 && halts.length === 0
       }
-      if (!this.#processes.some(isUnopposed)) continue
+      if (!this.#processes.some(knowsNoOtherWitness)) continue
       release.isImmediate = release.isVouchedFor = release.isFalselyCompleted = true
       this.#praised.delete(release)
     }

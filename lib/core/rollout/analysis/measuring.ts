@@ -273,9 +273,9 @@ function conclude(
   const mayGiveUp =
     settings.policy !== 'require' && (isOver || mayEndUnmeasured(analysis, settings))
   // A regression is ruled out only by a measurement, however long the traffic takes to return.
-  const isOwed =
+  const mustMeasureAgain =
     signals.some(({ name }) => name === analysis.repeats?.signal) && !wasBroken(analysis.baseline)
-  return mayGiveUp && !isOwed ? accept(analysis, 'not-measured', settings) : analysis
+  return mayGiveUp && !mustMeasureAgain ? accept(analysis, 'not-measured', settings) : analysis
 }
 
 /** Under a split, failures of both versions are no regression, but the release must not pass with them. */

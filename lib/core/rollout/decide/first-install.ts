@@ -76,14 +76,14 @@ function isProven(state: DecisionState, facts: ReleaseFacts): boolean {
   if (facts.aborted || status === 'halted') return false
   const isTrivial = facts.first && networkRules(input.pool).hasVerdicts
   if (status === 'completed' && !isTrivial) return true
-  return wasInService(input, facts) || isUnopposed(state, facts)
+  return wasInService(input, facts) || hasWaitedWithoutFailure(state, facts)
 }
 
 /**
  * Subscribers that only fetch never report, so an open network of them completes no rollout. They
  * take a release once its plan and `openHold` have passed without a failure.
  */
-function isUnopposed({ builder, wakeup }: DecisionState, facts: ReleaseFacts): boolean {
+function hasWaitedWithoutFailure({ builder, wakeup }: DecisionState, facts: ReleaseFacts): boolean {
   const { hex, rollout } = facts
   if (facts.aborted || facts.superseded) return false
   const { pool } = builder.input

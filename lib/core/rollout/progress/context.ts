@@ -74,7 +74,7 @@ export function newRun(resume: number, nowMs: number): Run {
     verdictKind: 'none',
     failedMs: null,
     failedTries: 0,
-    small: { nextMs: null, front: {}, late: [], doubled: false },
+    small: { nextMs: null, front: {}, late: [], hasDoubledDeadlines: false },
     staged: { bakeMs: null, bakeTimes: 1, enrolledAtBake: 0, held: false, solo: false }
   }
 }

@@ -81,7 +81,7 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
   const { broken, ...queue } = queueOf(context, run, reporters, lists.inFlight)
   const { inFlight, retrying } = lists
   const stepSize = widthOf(context, { ...lists, ...queue })
-  const width = run.small.doubled && !goesByHalves(context, lists.good) ? 1 : stepSize
+  const width = run.small.hasDoubledDeadlines && !goesByHalves(context, lists.good) ? 1 : stepSize
   const slots = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
   const { ready, waiting } = queue
   const free = ready.length < waiting.length ? Math.min(slots, ready.length) : slots
@@ -144,7 +144,8 @@ function stateOf(context: RolloutContext, run: Run, reporter: Reporter): Reporte
   // A regression is confirmed by two attempts, and each may be extended.
   const extraMs =
     mark === undefined ? 0 : 2 * analysisSettings(context.facts.rollout.policy).extendedMs
-  const allowedMs = reportDueMs(context, checkpoint.success) * (run.small.doubled ? 2 : 1) + extraMs
+  const allowedMs =
+    reportDueMs(context, checkpoint.success) * (run.small.hasDoubledDeadlines ? 2 : 1) + extraMs
   return context.wakeup.reached(reporter.receivedMs + allowedMs) ? 'silent' : awaited('inFlight')
 }
 
@@ -180,7 +181,7 @@ function queueOf(
       input.pool.memberOf(member.key) !== null &&
       !isOffline(context, run, member)
   )
-  const standsBy = ({ hex }: CensusMember): boolean =>
+  const isWithdrawnAndWaiting = ({ hex }: CensusMember): boolean =>
     withdrawn.has(hex) && presence.get(hex)?.state === 'waiting'
   const needsFix = findBrokenNodes(input, facts)
   const broken = new Set(pending.filter((member) => needsFix(runningNode(context, member))))
@@ -188,7 +189,7 @@ function queueOf(
   const isBroken = (member: CensusMember): boolean => first.has(member)
   const rank = (member: CensusMember): number => {
     const { hex, heldBack } = member
-    if (standsBy(member)) return Number.MAX_SAFE_INTEGER
+    if (isWithdrawnAndWaiting(member)) return Number.MAX_SAFE_INTEGER
     if (run.small.late.includes(hex)) return 4 + run.small.late.indexOf(hex)
     if (withdrawn.has(hex) && presence.has(hex)) return hasTakenTurn(context, run, hex) ? 1 : 2
     if (withdrawn.has(hex) || (heldBack && facts.rollout.rules.heldNodesGoLast)) return 3
@@ -202,13 +203,14 @@ function queueOf(
   const sorted = pending.toSorted((a, b) => rank(a) - rank(b) || valueOf(a) - valueOf(b))
   const most = Math.max(0, ...online.map(valueOf))
   const lesser = sorted.filter(
-    (member) => valueOf(member) < most && !standsBy(member) && isExpected(context, run, member)
+    (member) =>
+      valueOf(member) < most && !isWithdrawnAndWaiting(member) && isExpected(context, run, member)
   )
   const staysLast = (member: CensusMember): boolean =>
     valueOf(member) === most &&
     (inFlight.some((other) => valueOf(other) < most) ||
       lesser.some((other) => isBroken(other) || !isBroken(member)))
-  const ready = sorted.filter((member) => !standsBy(member) && !staysLast(member))
+  const ready = sorted.filter((member) => !isWithdrawnAndWaiting(member) && !staysLast(member))
   const waiting = [...new Set([...ready, ...sorted])]
   // Members that are held back must not take the release as completed on abstentions alone.
   const good = reporters.filter(hasSucceeded)

@@ -53,7 +53,7 @@ export function stepSmall(context: RolloutContext, run: Run): Run {
       return confirmHalt(context, run)
     case 'stalled':
       if (context.facts.widenTo > 0)
-        return withSmall({ ...run, phase: 'filling' }, { doubled: true })
+        return withSmall({ ...run, phase: 'filling' }, { hasDoubledDeadlines: true })
       if (mustHalt(context, run, smallPlanProgress(context, run))) {
         if (run.crossedMs === null) return beginHalt(context, run)
         // The halt timed out for lack of synced evidence, which can still arrive.
@@ -174,7 +174,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const silent = [...progress.silent, ...lostCanaries(context, run)].filter(
     (node) => !isAccepted(context, node)
   ).length
-  const isSilent = silent > (run.small.doubled ? progress.members : 1)
+  const isSilent = silent > (run.small.hasDoubledDeadlines ? progress.members : 1)
   const isBlocked = isSilent || hasFailed || isHeld
   if (run.suspension || isBlocked || hasHaltEvidence(context, run, progress)) {
     // Suspended time does not count towards the hold.
@@ -188,7 +188,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
     // Without failures, go on one node at a time, as far as the switch rule allows. Otherwise stall.
     if (progress.tries > 0 && !reportsCanStall) return onHold
     return progress.tries === 0
-      ? withSmall({ ...onHold, phase: 'filling', heldSinceMs: null }, { doubled: true })
+      ? withSmall({ ...onHold, phase: 'filling', heldSinceMs: null }, { hasDoubledDeadlines: true })
       : { ...onHold, phase: 'stalled' }
   }
   const open: Run = run.phase === 'hold' ? { ...run, phase: 'filling', heldSinceMs: null } : run

@@ -104,7 +104,7 @@ const storedRun = json.object<StoredRun>({
   nextMs: ['nextMs', json.nullable(json.number)],
   front: ['front', json.record(json.number)],
   late: ['late', json.array(json.string)],
-  doubled: ['doubled', json.boolean],
+  hasDoubledDeadlines: ['doubled', json.boolean],
   reservesActive: ['calledUp', json.optional(json.boolean)],
   failedMs: ['failedMs', json.nullable(json.number)],
   failedTries: ['failedTries', json.number],
@@ -112,7 +112,7 @@ const storedRun = json.object<StoredRun>({
 })
 
 function fromStored(stored: StoredRun): Run {
-  const { nextMs, front, late, doubled, ...notSmall } = stored
+  const { nextMs, front, late, hasDoubledDeadlines, ...notSmall } = stored
   const { bakeMs, bakeTimes, enrolledAtBake, held, solo, ...rest } = notSmall
   const { openHeldMs, reservesActive, awaitsBroken, unchecked, isShadowReported, ...common } = rest
   const staged = {
@@ -127,7 +127,7 @@ function fromStored(stored: StoredRun): Run {
     ...(unchecked !== undefined && { unchecked }),
     ...(isShadowReported !== undefined && { isShadowReported })
   }
-  return { ...common, small: { nextMs, front, late, doubled }, staged }
+  return { ...common, small: { nextMs, front, late, hasDoubledDeadlines }, staged }
 }
 
 const run = json.converted(storedRun, fromStored, ({ small, staged, ...common }) => ({

@@ -107,7 +107,7 @@ export interface SmallPlanState {
   /** The nodes that let their turns pass, in that order. */
   readonly late: readonly string[]
   /** Deadlines are doubled after a stall without a failure. */
-  readonly doubled: boolean
+  readonly hasDoubledDeadlines: boolean
 }
 
 /** The current stage of a staged plan, which fills and then bakes. */

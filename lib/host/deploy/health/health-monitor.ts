@@ -10,7 +10,7 @@ const notReady = 'the app has not reported that it is ready'
 const notOwn = 'another program answered on its port'
 
 /** App-reported state that is combined with the probes on every poll. */
-export interface HealthGate {
+export interface Readiness {
   /** The app has reported readiness, or does not use the control stream. */
   readonly isReady: boolean
   /** The app reports itself unhealthy. */
@@ -30,7 +30,7 @@ interface HealthSettings extends Pick<
 }
 
 interface MonitoredTarget extends ProbeTarget {
-  readonly gate?: () => HealthGate
+  readonly readiness?: () => Readiness
   /** Whether a probe has reached another instance of the program. Its failure then does not count. */
   readonly isOtherInstance?: (
     probe: HealthSettings['probes'][number],
@@ -38,7 +38,7 @@ interface MonitoredTarget extends ProbeTarget {
   ) => boolean
 }
 
-const openGate: HealthGate = { isReady: true, isBad: false, isOpen: true, requiredPasses: 1 }
+const alwaysReady: Readiness = { isReady: true, isBad: false, isOpen: true, requiredPasses: 1 }
 
 /**
  * Probes a process repeatedly and reports only changes: healthy, start timeout, or unhealthy for
@@ -51,7 +51,7 @@ export class HealthMonitor {
   readonly #onChange: (change: HealthChange) => void
   #state: 'starting' | 'late' | 'healthy' | 'bad' = 'starting'
   #badSinceMs: number | null = null
-  readonly #gate: () => HealthGate
+  readonly #readiness: () => Readiness
   #cancel: () => void = () => undefined
   #polling = false
   #passes = 0
@@ -68,7 +68,7 @@ export class HealthMonitor {
     this.#clock = clock
     this.#spec = spec
     this.#target = target
-    this.#gate = target.gate ?? (() => openGate)
+    this.#readiness = target.readiness ?? (() => alwaysReady)
     this.#onChange = change
   }
 
@@ -106,7 +106,7 @@ export class HealthMonitor {
     const { probes, intervalMs } = this.#spec
     const timeoutMs = probeTimeoutMs(this.#spec)
     this.#polling = true
-    const { isReady, isOpen } = this.#gate()
+    const { isReady, isOpen } = this.#readiness()
     const activeProbes = probes.filter((probe) => isOpen || !('listen' in probe))
     const failures = await Promise.all(
       activeProbes.map(async (probe) => {
@@ -120,12 +120,14 @@ export class HealthMonitor {
     if (isFirstPass && (await this.#target.isOwn?.()) === false) failures.push(notOwn)
     this.#polling = false
     if (this.#stopped) return
-    const gate = this.#gate()
-    this.#failure = gate.isReady ? (failures.find((failure) => failure !== null) ?? null) : notReady
-    const passed = !gate.isBad && this.#failure === null
+    const readiness = this.#readiness()
+    this.#failure = readiness.isReady
+      ? (failures.find((failure) => failure !== null) ?? null)
+      : notReady
+    const passed = !readiness.isBad && this.#failure === null
     this.#passingSinceMs = passed ? (this.#passingSinceMs ?? this.#clock.steadyMs()) : null
     this.#passes = passed ? this.#passes + 1 : 0
-    if (!passed || this.#state !== 'starting' || this.#passes >= gate.requiredPasses)
+    if (!passed || this.#state !== 'starting' || this.#passes >= readiness.requiredPasses)
       this.#update(passed)
     // The listener may have stopped this monitor.
     if (this.#isStopped()) return

@@ -6,7 +6,7 @@ import { emptyAppReport, type AppReport } from '../../launcher/app-messages.ts'
 import type { MemoryMonitor } from './memory-monitor.ts'
 import type { ResponsibilityProbe } from './responsibility-probe.ts'
 import type { Activatable } from './activator.ts'
-import type { HealthGate, HealthMonitor } from '../health/health-monitor.ts'
+import type { Readiness, HealthMonitor } from '../health/health-monitor.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 
 const drainedGraceMs = 5_000
@@ -122,7 +122,7 @@ export function isPrimary(spec: RunSpec, { state }: AppReport): boolean {
   return spec.level < 2 || state === 'primary' || state === 'frozen'
 }
 
-export function gateOf(running: AppProcess): HealthGate {
+export function readinessOf(running: AppProcess): Readiness {
   const { spec, report, waits, isPrimary: isOpen } = running
   const isLoading = report.state === null || report.state === 'idle' || report.state === 'synced'
   // Activation has its own timeout and does not make a healthy process unhealthy.

@@ -42,7 +42,7 @@ import {
   rollbackGraceOf,
   shutdownGraceOf,
   defaultStopSettings,
-  gateOf,
+  readinessOf,
   type AppProcess
 } from './app-process.ts'
 import { OtherInstances } from './other-instances.ts'
@@ -457,7 +457,7 @@ export class ProcessExecutor {
       isOwn: async () => await this.listeners.isOwn(slot),
       startedMs: clock.steadyMs(),
       run: async (argv: Argv, timeMs: number) => await exec(argv, { timeMs }),
-      gate: () => gateOf(running)
+      readiness: () => readinessOf(running)
     }
     running.prober = new HealthMonitor(clock, probedSpec(running), target, (tag) => {
       this.#failures.onProbe(slot, tag, running, {
