@@ -1,5 +1,6 @@
 /** What the list of problems is computed from. Ids are z32 strings. */
 import { SECOND } from '../base/units.ts'
+import { planRules } from '../evidence/modes.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
 import type { StatusReason } from '../records/status-reason.ts'
 import { convertedSchema } from '../trust/queries/conversions.ts'
@@ -57,6 +58,8 @@ interface ReleaseFacts {
   readonly label: string
   /** Whether a selector limits it to some nodes. */
   readonly hasSelector: boolean
+  /** The stages of its plan; 0 if it goes node by node. */
+  readonly stages?: number
   readonly isAborted?: boolean
   readonly isPaused?: boolean
   readonly isWidened?: boolean
@@ -76,6 +79,7 @@ export function releaseFacts(trustState: TrustState, channel: string): readonly 
       release: toZ32(id),
       label: body.label,
       hasSelector: body.policy.targeting.selector !== '',
+      stages: planRules(body.policy).hasStages ? body.policy.plan.stages.length : 0,
       isAborted: aborted.length > 0,
       isPaused: paused.length > 0,
       isWidened: widenedTo(trustState, id) !== null,
@@ -93,6 +97,7 @@ export interface ChannelFacts {
   readonly rollout: {
     readonly release: string
     readonly outcome: 'aborted' | 'halted' | 'completed' | 'rejected' | null
+    readonly stage?: number
     /** Whether every node's turn has come, so that nothing is left to widen. */
     readonly admitsEveryNode?: boolean
     /** The keys of the canaries that have failed once and get another attempt. */

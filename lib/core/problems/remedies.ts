@@ -1,6 +1,6 @@
 /** Chooses the commands that help with a problem. */
 import { isBlamedOn, type ChannelFacts, type NodeFacts } from './facts.ts'
-import { remedy, type Action, type Remedy } from './remedy.ts'
+import { nextWiden, remedy, type Action, type Remedy } from './remedy.ts'
 
 /** One node, and where it stands. */
 export interface Subject {
@@ -82,8 +82,10 @@ export function resume(release: string): Remedy {
   return remedy('if an outage caused it', { kind: 'resume', release })
 }
 
-export function acceptResources(release: string): Remedy {
-  return remedy('to accept that', { kind: 'widen-all', release })
+/** `widen --all` would also end the checks of the later stages. */
+export function acceptResources({ releases, rollout }: ChannelFacts, release: string): Remedy {
+  const { stages = 0 } = releases.find((one) => one.release === release) ?? {}
+  return remedy('to accept that', nextWiden(release, rollout?.stage ?? 0, stages))
 }
 
 export function acceptOutput(release: string): Remedy {

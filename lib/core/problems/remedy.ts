@@ -23,7 +23,9 @@ type SignersAction =
   | { readonly kind: 'logs'; readonly node: string; readonly process?: string }
   | { readonly kind: 'stop-command'; readonly node: string; readonly process: string }
   | { readonly kind: 'stop-run'; readonly channel: string; readonly process: string }
-  | { readonly kind: 'abort' | 'resume' | 'widen' | 'widen-all'; readonly release: string }
+  | { readonly kind: 'abort' | 'widen-all'; readonly release: string }
+  | { readonly kind: 'widen'; readonly release: string; readonly stage?: number }
+  | { readonly kind: 'resume'; readonly release: string; readonly exclude?: readonly string[] }
   | { readonly kind: 'go-forward'; readonly channel: string; readonly release: string }
   | {
       readonly kind: 'rollback' | 'release' | 'list-variables' | 'set-variable'
@@ -41,6 +43,13 @@ export type Remedy = Action & {
   readonly argv: readonly string[]
   /** `argv` for a shell. */
   readonly command: string
+}
+
+/** The `widen` that opens no more than the stage after `stage`. `stages` is 0 in a plan without any. */
+export function nextWiden(release: string, stage: number, stages: number): Action {
+  if (stages === 0) return { kind: 'widen', release }
+  if (stages === 1) return { kind: 'widen-all', release }
+  return { kind: 'widen', release, stage: Math.min(stages, Math.max(2, stage + 1)) }
 }
 
 export function remedy(purpose: string, action: Action): Remedy {
@@ -101,9 +110,15 @@ function argvOf(action: Action): readonly string[] {
     case 'stop-run':
       return publish('stop-run', action.process, '--channel', action.channel)
     case 'abort':
-    case 'resume':
-    case 'widen':
-      return publish(action.kind, shortId(action.release))
+      return publish('abort', shortId(action.release))
+    case 'resume': {
+      const flags = (action.exclude ?? []).flatMap((key) => ['--exclude', key])
+      return publish('resume', shortId(action.release), ...flags)
+    }
+    case 'widen': {
+      const flags = action.stage === undefined ? [] : ['--to', String(action.stage)]
+      return publish('widen', shortId(action.release), ...flags)
+    }
     case 'widen-all':
       return publish('widen', shortId(action.release), '--all')
     case 'go-forward': {

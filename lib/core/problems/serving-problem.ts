@@ -27,7 +27,7 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
   const facts = channel.releases.find((one) => one.release === release)
   const { text: errors } = errorRates(node, release)
   // Nobody is advised to accept a version that also fails clearly more requests.
-  const accept = errors === '' ? [acceptResources(release)] : []
+  const accept = errors === '' ? [acceptResources(channel, release)] : []
   const problem = {
     release,
     text: withDetails(

@@ -42,11 +42,12 @@ export function ownProblems(
 
 function rolloutFacts({ rollout, treatment, node }: StatusView): ChannelFacts['rollout'] {
   if (rollout === null) return null
-  const { release, phase, aborted = false, retrying = 0 } = rollout
+  const { release, phase, stage, aborted = false, retrying = 0 } = rollout
   const hasEnded = phase === 'halted' || phase === 'completed'
   const hasFailedHere = treatment?.release === release && treatment.tries > 0
   return {
     release,
+    stage,
     outcome: aborted ? 'aborted' : hasEnded ? phase : null,
     retrying: new Set(retrying > 0 && hasFailedHere ? [node] : [])
   }

@@ -314,7 +314,7 @@ export class RolloutObserver {
   }
 
   #channelFacts(
-    { release, outcome, nodes, isFirst }: ObservedRollout,
+    { release, outcome, nodes, isFirst, view }: ObservedRollout,
     { hex, known, rollout }: ReleaseFacts,
     inService: string | undefined
   ): ChannelFacts {
@@ -332,6 +332,7 @@ export class RolloutObserver {
       rollout: {
         release,
         outcome: outcome ?? (isFirst ? 'completed' : null),
+        stage: view.stage,
         admitsEveryNode: rollout.rules.admitsEveryNode,
         retrying: new Set(retrying.map(({ key }) => toZ32(key)))
       },
