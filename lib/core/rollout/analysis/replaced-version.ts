@@ -10,9 +10,18 @@ import { compareWithBaseline } from './measuring.ts'
 import { allRequests, isUserRoute, lostOf, sumRoutes, tallyOf } from './routes.ts'
 import { emptyRoute, requestsOf, routeMsOf, type Sample } from './sample.ts'
 import { isBeyondLimit } from './sequential-test.ts'
+import { requestSignalKind } from './signal.ts'
 import { regressedSignal } from './split.ts'
 import { survey } from './survey.ts'
-import { addTallies, failsFarLess, isAbove, noTally, outageShare, type Tally } from './usual.ts'
+import {
+  addTallies,
+  failsFarLess,
+  isAbove,
+  minRise,
+  noTally,
+  outageShare,
+  type Tally
+} from './usual.ts'
 
 /** Staying is the safer error, so a small difference is enough. */
 const worseLimits = { factor: 1.25, evidence: 3 }
@@ -20,6 +29,8 @@ const worseLimits = { factor: 1.25, evidence: 3 }
 const recentRequests = 2_000
 /** An incident on a route that fails none of so many requests harms nobody now. */
 const latestRequests = 200
+/** A healthy app's share of failures varies from minute to minute, but stays below both of these. */
+const variation = { factor: 4, share: 0.1 }
 
 /** Undefined if `previous` is proven and in no incident, so that the baseline says it all. */
 export function replacedVersion(
@@ -57,9 +68,24 @@ function hasIncident(history: History, previous: string, before: Sample): boolea
     .toSorted((a, b) => a.fromMs - b.fromMs)
   const parts = [...others, ...own].flatMap((block) => [block.calm ?? [], partsOf(block)].flat())
   const latest = latestOf(parts, latestRequests)
-  return [...survey(parts).risen].some(
+  const { risen, present, usual } = survey(parts)
+  const failing = [...risen].filter(
     (name) => name === allRequests || (isUserRoute(name) && tallyOf(latest, name).failed > 0)
   )
+  return [failing, ...failing.map((name) => [name])].some((names) =>
+    exceedsVariation(tallyOfRoutes(present, names), tallyOfRoutes(usual, names))
+  )
+}
+
+function tallyOfRoutes(sample: Sample, names: readonly string[]): Tally {
+  if (names.includes(allRequests)) return { failed: sample.errors, requests: sample.requests }
+  return names.reduce((sum, name) => addTallies(sum, tallyOf(sample, name)), noTally)
+}
+
+function exceedsVariation({ failed, requests }: Tally, usual: Tally): boolean {
+  if (failed < minRise.failed) return false
+  const share = failed / requests
+  return share >= variation.share || share * usual.requests >= variation.factor * usual.failed
 }
 
 /** The requests that failed for clients, over the time that all routes cover. */
@@ -117,11 +143,17 @@ export function wasWorse({ before, since, isProven }: ReplacedVersion): boolean 
   return isAbove(lostTally(before, isProven), since, worseLimits)
 }
 
+/** A release that answers 404 has no server errors, so its 4xx counts once that is the regression. */
+function hasLostMorePages({ signal, canary }: Analysis, { before }: ReplacedVersion): boolean {
+  if (signal === null || requestSignalKind(signal) !== 'refusals') return false
+  return !isAbove(lostTally(before, false), lostTally(canary, false), worseLimits)
+}
+
 /** Whether a rollback would do harm, or may do so because an unproven release had the same finding. */
 export function isOldVersionNoBetter(analysis: Analysis, settings: AnalysisSettings): boolean {
   const { replaced } = analysis
   if (replaced === undefined) return false
-  if (wasWorse(replaced)) return true
+  if (wasWorse(replaced)) return !hasLostMorePages(analysis, replaced)
   const { before, since, isProven } = replaced
   if (isProven || isAbove(since, lostTally(before, isProven))) return false
   if (analysis.signal === outputSignal) return replaced.hasPrintedMore
