@@ -76,6 +76,11 @@ export function watchErrors(before: ErrorWatch, sample: Sample, span: Span): Err
   return { windows, past, usual, rise }
 }
 
+/** Makes all requests so far part of the past, from which only the usual share is taken. */
+export function asPast({ windows, past }: ErrorWatch): ErrorWatch {
+  return { ...emptyErrorWatch, past: windows.reduce(recordPast, past) }
+}
+
 /** Latencies are left out, since adding them up is most of the work. */
 function recordPast(past: History, { sample, requests, failed, fromMs, toMs }: Window): History {
   const routes = new Map([...sample.routes].map(([name, one]) => [name, { ...one, latency: [] }]))

@@ -2,6 +2,7 @@
 import { SECOND } from '../base/units.ts'
 import { planRules } from '../evidence/modes.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
+import type { Observation } from '../records/observation.ts'
 import type { StatusReason } from '../records/status-reason.ts'
 import { convertedSchema } from '../trust/queries/conversions.ts'
 import { refusals, widenedTo } from '../trust/queries/release-permission.ts'
@@ -11,6 +12,7 @@ import type { TrustState } from '../trust/state/trust-state.ts'
 import { isRollbackRelease } from '../rollout/plan/rollback-release.ts'
 import type { ProcessChecks } from '../records/process-checks.ts'
 import type { NodeGroup } from '../records/node-group.ts'
+import type { ChangeFacts, NodeVariables } from './variable-changes.ts'
 
 /** How long a node may take to start its app or to catch up, before that is a problem. */
 export const graceMs = 90 * SECOND
@@ -37,6 +39,10 @@ export interface NodeFacts {
   readonly group?: NodeGroup
   readonly checks?: readonly ProcessChecks[]
   readonly withholdsFailures?: true
+  /** The age of the report, which adds to the times in `observation`. */
+  readonly ageMs?: number
+  readonly observation?: Observation | undefined
+  readonly variables?: NodeVariables
 }
 
 /** Whether the node blames its target, and neither its own machine nor an outage. */
@@ -46,11 +52,6 @@ export function blamesTarget({
   faults
 }: Pick<NodeFacts, 'state' | 'reason' | 'faults'>): boolean {
   return state === 'failed' && reason?.kind !== 'host-fault' && !faults?.diagnosis?.isUnblamed
-}
-
-/** Whether the node's app works now, whatever its other faults say of the last minutes. */
-export function worksAgain({ faults }: Pick<NodeFacts, 'faults'>): boolean {
-  return faults?.diagnosis?.worksAgain === true
 }
 
 interface ReleaseFacts {
@@ -105,6 +106,8 @@ export interface ChannelFacts {
   } | null
   /** `forMs` is infinite unless the caller saw the release enter service. */
   readonly inService: { readonly release: string; readonly forMs: number } | null
+  /** The changes of its variables, oldest first. */
+  readonly changes?: readonly ChangeFacts[]
   /** The nodes that are online. */
   readonly nodes: readonly NodeFacts[]
   /** False in an open network, where no node can be revoked. */

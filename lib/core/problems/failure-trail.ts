@@ -12,9 +12,15 @@ export interface FailureTrail {
   readonly releases: readonly string[]
   /** On a steady clock; null while the app does not work. */
   readonly workingSinceMs: number | null
+  /** When the last of `releases` began to fail; null without one. */
+  readonly failingSinceMs: number | null
 }
 
-export const emptyFailureTrail: FailureTrail = { releases: [], workingSinceMs: null }
+export const emptyFailureTrail: FailureTrail = {
+  releases: [],
+  workingSinceMs: null,
+  failingSinceMs: null
+}
 
 /** A process can pass its probe, and exit only when it gives up on a service. */
 const recoveredAfterMs = MINUTE
@@ -39,8 +45,11 @@ export function followFailures(
   const limitMs = isWorking || status === 'unready' ? probedAfterMs : recoveredAfterMs
   const hasRecovered = nowMs - (trail.workingSinceMs ?? Infinity) >= limitMs
   const earlier = hasRecovered ? [] : trail.releases.filter((one) => one !== failing)
+  const releases = failing === undefined ? earlier : [...earlier.slice(-1), failing]
+  const isSame = !hasRecovered && releases.at(-1) === trail.releases.at(-1)
   return {
-    releases: failing === undefined ? earlier : [...earlier.slice(-1), failing],
+    releases,
+    failingSinceMs: releases.length === 0 ? null : isSame ? trail.failingSinceMs : nowMs,
     workingSinceMs: isWorking ? (trail.workingSinceMs ?? nowMs) : null
   }
 }

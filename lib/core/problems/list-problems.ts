@@ -1,14 +1,8 @@
 /** The one list of current problems that every view shows. It never affects a decision. */
-import {
-  worksAgain,
-  type ChannelFacts,
-  type FleetFacts,
-  type NodeFacts,
-  type TrustFacts
-} from './facts.ts'
-import { errorRates } from './error-rates.ts'
+import type { FleetFacts, TrustFacts } from './facts.ts'
 import { withOtherCopyFirst } from './machine-problems.ts'
 import { nodeProblems } from './node-problems.ts'
+import { findOldVersionFailure } from './old-version-failure.ts'
 import { withOutage } from './outage-problem.ts'
 import { remedy } from './remedy.ts'
 import { problemKinds, type Problem } from './types.ts'
@@ -26,13 +20,8 @@ export function listProblems(
 ): readonly Problem[] {
   return channels
     .flatMap((channel) => {
-      const failsOnlyOldVersion = isOnlyOldVersionFailing(channel)
-      const subjects = channel.nodes.map((node) => ({
-        node,
-        channel,
-        isLocal,
-        failsOnlyOldVersion
-      }))
+      const oldVersionFailure = findOldVersionFailure(channel)
+      const subjects = channel.nodes.map((node) => ({ node, channel, isLocal, oldVersionFailure }))
       return withOutage(
         subjects.map((subject) => ({
           subject,
@@ -66,28 +55,4 @@ function trustProblems({ version, leftMs }: TrustFacts): readonly Problem[] {
 
 function failedShare({ figure }: Problem): number {
   return figure?.unit === 'ratio' ? figure.value : 0
-}
-
-/** The mark of a migration that breaks the old version. An outage would reach the canaries too. */
-function isOnlyOldVersionFailing({ nodes, rollout }: ChannelFacts): boolean {
-  const canaries = nodes.filter(({ release }) => release === rollout?.release)
-  const others = nodes.filter(({ release }) => release !== null && release !== rollout?.release)
-  const hasTraffic = others.some(({ faults }) => faults?.errors !== undefined)
-  const isDoubtful = (node: NodeFacts): boolean => {
-    const { regression, diagnosis, processes } = node.faults ?? {}
-    const rates = node.rates?.release === rollout?.release ? node.rates : null
-    const isUnproven =
-      rates === null
-        ? hasTraffic && node.state !== 'running'
-        : errorRates(node, rates.release).figure !== null
-    return isFailing(node) || isUnproven || [regression, diagnosis, processes].some(Boolean)
-  }
-  if (canaries.length === 0 || canaries.some(isDoubtful)) return false
-  return 2 * others.filter(isFailing).length >= others.length
-}
-
-function isFailing(node: NodeFacts): boolean {
-  const { state, faults } = node
-  if (worksAgain(node)) return false
-  return state === 'down' || state === 'unhealthy' || faults?.errors !== undefined
 }

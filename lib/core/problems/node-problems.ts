@@ -7,7 +7,7 @@ import { checkProblem } from './check-problem.ts'
 import { commandProblem } from './command-problem.ts'
 import { leftConverted } from './conversion-problem.ts'
 import { errorRates, isOnlyOutputWorse } from './error-rates.ts'
-import { blamesTarget, graceMs, worksAgain, type NodeFacts } from './facts.ts'
+import { blamesTarget, graceMs, type NodeFacts } from './facts.ts'
 import {
   describeVariables,
   describeDisk,
@@ -15,6 +15,8 @@ import {
   failedShare,
   roughly
 } from './fault-text.ts'
+import { describeSuspects, suspectedVariables } from './last-change.ts'
+import { hasRecovered, mayBeOver, recoveredText, worksAgain } from './observation.ts'
 import { clockFault, partsFault } from './machine-problems.ts'
 import {
   abort,
@@ -24,7 +26,7 @@ import {
   labelOf,
   onNode,
   publishFix,
-  replaceVersion,
+  undoChange,
   resume,
   showFailure,
   showOutput,
@@ -55,6 +57,7 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
   const isRunningListed = upgrade?.release === subject.node.release
   // A first install that fails is one problem, unless the disk is the reason.
   const isSame = subject.node.release === null && rest?.kind !== 'disk'
+  const suspects = describeSuspects(suspectedVariables(subject.channel, subject.node))
   return [
     service,
     isSame && service !== null ? null : rest,
@@ -69,12 +72,16 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
     .filter((finding) => finding !== null)
     .map((finding) => ({
       ...finding,
-      ...(worksAgain(subject.node) && aftermathKinds.has(finding.kind) && { severity: 'warning' }),
+      ...(appKinds.has(finding.kind) && { text: withDetails(finding.text, suspects) }),
+      ...(mayBeOver(subject.node) && aftermathKinds.has(finding.kind) && { severity: 'warning' }),
       remedies: withEvidenceFirst(subject, finding.remedies),
       channel: subject.channel.channel,
       node: { key, name }
     }))
 }
+
+/** These are about the running app, whatever its version. */
+const appKinds = new Set<Problem['kind']>(['no-app', 'errors', 'process'])
 
 /** These stay listed for a while after the app works again. */
 const aftermathKinds = new Set<Problem['kind']>(['errors', 'regression', 'failed'])
@@ -108,7 +115,7 @@ function noApp(subject: Subject): Finding | null {
     release,
     text: withDetails(`no working app${lasting(app)}: ${cause}`, printedError(subject.node)),
     figure: seconds(app),
-    remedies: [showFailure(subject), ...replaceVersion(subject)]
+    remedies: [showFailure(subject), ...undoChange(subject)]
   }
 }
 
@@ -149,17 +156,18 @@ function risenErrors(subject: Subject): Finding | null {
     subject.node.state === 'rolling-back'
       ? 'while it rolls back'
       : `on ${labelOf(subject.channel, release)}`
-  const isOver = worksAgain(subject.node)
+  const isOver = mayBeOver(subject.node)
+  const next = worksAgain(subject.node) ? 'they succeed again' : printedError(subject.node)
   const text = `${describeErrors(errors, isOver)} ${where} (${counts})`
   const route = describeRoute(diagnosis?.risenRoute ?? null)
   return {
     kind: 'errors',
     severity: 'critical',
     release,
-    text: withDetails(text, route, isOver ? 'they succeed again' : printedError(subject.node)),
+    text: withDetails(text, route, next),
     figure: { value: failedShare(errors), unit: 'ratio' },
     remedies: [
-      ...(isOver ? [] : replaceVersion(subject)),
+      ...(isOver ? [] : undoChange(subject)),
       onNode(subject, 'to see the errors', { kind: 'node-logs' })
     ]
   }
@@ -278,6 +286,8 @@ function failure(subject: Subject): Finding | null {
     outcome === 'aborted' ||
     channel.releases.some((one) => one.release === release && one.isAborted)
   if (release === null || (!isRunning && isAborted)) return null
+  if (isStuck && reason.code === 'TAKE_BACK_FAILED' && hasRecovered(node))
+    return recovered(subject, release)
   const { figure, text } = errorRates(node, release)
   const route = describeRoute(comparedRoute(node, release))
   const details = withDetails(reason === null ? '' : describeReason(reason), text, route)
@@ -294,12 +304,19 @@ function failure(subject: Subject): Finding | null {
     figure,
     remedies: [
       showFailure(subject),
-      ...(mayAbort ? [abort(subject, release)] : isRunning ? replaceVersion(subject) : []),
+      ...(mayAbort ? [abort(subject, release)] : isRunning ? undoChange(subject) : []),
       ...(mayAbort && isConverted ? [publishFix(subject)] : []),
       ...(mayAbort && isOnlyOutputWorse(node) ? [acceptOutput(release)] : []),
       ...(outcome === 'halted' ? [resume(release)] : [])
     ]
   }
+}
+
+/** The node goes on by itself once its app has worked for a minute. */
+function recovered(subject: Subject, release: string): Finding {
+  const text = `stays on ${labelOf(subject.channel, release)}, which is not blamed: ${recoveredText}`
+  const remedies = [showFailure(subject)]
+  return { kind: 'failed', severity: 'warning', release, text, figure: null, remedies }
 }
 
 /** `failedFirst` differs from `release` while a failed rollback has left the node on the previous version. */

@@ -1,8 +1,17 @@
 /** Finds the one cause behind several problems of a channel: a fault that does not depend on the version. */
 import { listFirst } from '../base/format-text.ts'
 import type { RouteChange } from '../records/diagnosis.ts'
-import { isBlamedOn, worksAgain, type ChannelFacts, type NodeFacts } from './facts.ts'
-import { abort, labelOf, replaceVersion, showOutput, type Subject } from './remedies.ts'
+import { isBlamedOn, type ChannelFacts, type NodeFacts } from './facts.ts'
+import { describeSuspects, suspectedVariables } from './last-change.ts'
+import { mayBeOver, worksAgain } from './observation.ts'
+import {
+  abort,
+  labelOf,
+  replaceVersion,
+  showOutput,
+  undoVariables,
+  type Subject
+} from './remedies.ts'
 import { comparedRoute, describeRoute, isSlowRoute, withDetails } from './route-text.ts'
 import type { Problem } from './types.ts'
 
@@ -73,7 +82,7 @@ function isAffectedNow({ subject, problems }: NodeProblems): boolean {
   const isCritical = (one: Problem): boolean =>
     one.severity === 'critical' && isSymptom(subject, one)
   const { node } = subject
-  return !worksAgain(node) && (ownComparison(node) !== null || problems.some(isCritical))
+  return !mayBeOver(node) && (ownComparison(node) !== null || problems.some(isCritical))
 }
 
 function findPastOutage(nodes: readonly NodeProblems[]): Outage | null {
@@ -161,7 +170,12 @@ function describe(outage: Outage, first: Subject): Problem {
     ...abort(first, release),
     purpose: `if ${labelOf(channel, release)} has caused this`
   }
-  const others = release === null ? replaceVersion(witness) : stop === false ? [] : [stop]
+  // Variables reach both versions, and can name a service wrongly.
+  const suspects = affected.map(({ node }) => suspectedVariables(channel, node))
+  const suspected = isPresent && suspects.every(Boolean) ? (suspects[0] ?? null) : null
+  const undo = suspected && undoVariables(first)
+  const ofVersion = release === null ? replaceVersion(witness) : stop === false ? [] : [stop]
+  const errors = showOutput(witness, 'to see the errors')
   return {
     kind: 'outage',
     severity: isPresent ? 'critical' : 'warning',
@@ -170,11 +184,12 @@ function describe(outage: Outage, first: Subject): Problem {
     release,
     text: withDetails(
       describeSymptom(outage, witness, routes),
+      describeSuspects(suspected),
       affected.every(({ node }) => worksAgain(node)) ? 'the app works again' : '',
       release === null ? '' : describeVerdict(outage, channel, release)
     ),
     figure: null,
-    remedies: [showOutput(witness, 'to see the errors'), ...(isPresent ? others : [])]
+    remedies: undo === null ? [errors, ...(isPresent ? ofVersion : [])] : [...undo, errors]
   }
 }
 

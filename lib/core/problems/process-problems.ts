@@ -1,14 +1,7 @@
 /** The problems of a node's workers and scheduled jobs. */
 import type { NodeFaults } from '../records/node-faults.ts'
 import { processNamePattern } from '../records/ota-json/process-names.ts'
-import {
-  labelOf,
-  onNode,
-  replaceVersion,
-  showFailure,
-  showOutput,
-  type Subject
-} from './remedies.ts'
+import { labelOf, onNode, undoChange, showFailure, showOutput, type Subject } from './remedies.ts'
 import { remedy, type Remedy } from './remedy.ts'
 import type { Problem } from './types.ts'
 
@@ -56,7 +49,7 @@ function remediesOf(subject: Subject, { name, state }: ProcessFault): readonly R
   const output = showOutput(subject, 'to see its output', named)
   if (state === 'skipped') return [...stopRun(subject, name), output]
   if (!['crashing', 'unstable', 'unhealthy', 'failed'].includes(state)) return [output]
-  return [showFailure(subject), output, ...replaceVersion(subject)]
+  return [showFailure(subject), output, ...undoChange(subject)]
 }
 
 /** The run may be on another node of the channel, which had the schedule before. */

@@ -1,5 +1,6 @@
 /** Chooses the commands that help with a problem. */
 import { isBlamedOn, type ChannelFacts, type NodeFacts } from './facts.ts'
+import { isLongAfterSwitch, suspectedVariables } from './last-change.ts'
 import { nextWiden, remedy, type Action, type Remedy } from './remedy.ts'
 
 /** One node, and where it stands. */
@@ -8,7 +9,7 @@ export interface Subject {
   readonly channel: ChannelFacts
   readonly isLocal: boolean
   /** Whether most nodes that lack the release being rolled out fail, and none that runs it. */
-  readonly failsOnlyOldVersion: boolean
+  readonly oldVersionFailure: 'certain' | 'undated' | null
 }
 
 const shortId = (id: string): string => id.slice(0, 8)
@@ -43,15 +44,27 @@ export function showOutput(subject: Subject, purpose: string, process?: string):
 
 const inspections = new Set<Remedy['kind']>(['why', 'logs', 'nodes', 'node-why', 'node-logs'])
 
-/** An abort is final. So for a release that is not blamed, a command that shows the evidence comes first. */
+/**
+ * A command that shows the evidence comes before the abort of a release that is not blamed, and before
+ * the undoing of a switch that the trouble has not closely followed.
+ */
 export function withEvidenceFirst(
   subject: Subject,
   remedies: readonly Remedy[]
 ): readonly Remedy[] {
   const [first] = remedies
-  if (first?.kind !== 'abort' || isBlamedOn(subject.channel, first.release)) return remedies
+  const isEarly =
+    first?.kind === 'abort'
+      ? !isBlamedOn(subject.channel, first.release)
+      : (first?.kind === 'rollback' || first?.kind === 'go-forward') && hasOtherCause(subject.node)
+  if (!isEarly) return remedies
   const evidence = remedies.find(({ kind }) => inspections.has(kind)) ?? showFailure(subject)
   return [evidence, ...remedies.filter((one) => one !== evidence)]
+}
+
+/** Whether the version has long worked here, or prints that a service is down. */
+function hasOtherCause(node: NodeFacts): boolean {
+  return isLongAfterSwitch(node) || Boolean(node.faults?.outage?.error)
 }
 
 export function abort({ channel }: Subject, release: string): Remedy {
@@ -60,11 +73,12 @@ export function abort({ channel }: Subject, release: string): Remedy {
 }
 
 /** For a rollback that is the newest release, the command that returns to the release which it has rejected. */
-export function goForward({ channel }: Subject, release: string): Remedy | null {
+export function goForward({ node, channel }: Subject, release: string): Remedy | null {
   const [newest] = channel.releases
   const rollsBack = newest?.release === release ? newest.rollsBack : undefined
   if (rollsBack === undefined) return null
-  const purpose = `to go forward to ${labelOf(channel, rollsBack)} again`
+  const condition = hasOtherCause(node) ? 'if the rollback is the cause, ' : ''
+  const purpose = `${condition}to go forward to ${labelOf(channel, rollsBack)} again`
   return remedy(purpose, { kind: 'go-forward', channel: channel.channel, release: rollsBack })
 }
 
@@ -92,13 +106,29 @@ export function acceptOutput(release: string): Remedy {
   return remedy('if that is harmless', { kind: 'widen', release })
 }
 
-/** For a node whose running version fails: the command that replaces that version, if one does. */
+/** For a node whose app fails: the command that undoes the change which that has followed, if one does. */
+export function undoChange(subject: Subject): readonly Remedy[] {
+  return undoVariables(subject) ?? replaceVersion(subject)
+}
+
+/** Null if no variables are suspected. `env undo` reverses only the last change, and none that has failed. */
+export function undoVariables({ node, channel }: Subject): readonly Remedy[] | null {
+  const suspected = suspectedVariables(channel, node)
+  if (suspected === null) return null
+  const last = channel.changes?.at(-1)
+  if (last === undefined || !suspected.changes.includes(last) || last.verdict === 'failed')
+    return []
+  // Without `--force`, the previous values would wait for the end of the trial.
+  const action = { channel: channel.channel, isForced: last.verdict === null }
+  return [remedy('to restore the previous values', { kind: 'undo-variables', ...action })]
+}
+
 export function replaceVersion(subject: Subject): readonly Remedy[] {
-  const { node, channel, failsOnlyOldVersion } = subject
+  const { node, channel, oldVersionFailure } = subject
   const { rollout, inService, releases } = channel
   if (node.release === null) return []
   const forward = goForward(subject, node.release)
-  if (forward !== null) return [forward]
+  if (forward !== null) return failsOnBoth(node) ? [] : [forward]
   const isOpen = rollout?.release === node.release && rollout.outcome === null
   if (isConversion(channel, node.release) && !isOpen) return [publishFix(subject)]
   if (rollout !== null && rollout.outcome !== 'completed') {
@@ -106,10 +136,32 @@ export function replaceVersion(subject: Subject): readonly Remedy[] {
     if (node.release === release) return outcome === 'aborted' ? [] : [abort(subject, release)]
     const { isPaused } = releases.find((one) => one.release === release) ?? {}
     if (outcome !== null || rollout.admitsEveryNode === true || isPaused === true) return []
-    const purpose = `to give every node ${labelOf(channel, release)}, which works`
-    return failsOnlyOldVersion ? [remedy(purpose, { kind: 'widen-all', release })] : []
+    const label = labelOf(channel, release)
+    const purpose =
+      oldVersionFailure === 'certain'
+        ? `to give every node ${label}, which works`
+        : `if ${label} works, to give it to every node`
+    return oldVersionFailure === null ? [] : [remedy(purpose, { kind: 'widen-all', release })]
   }
-  if (node.release !== inService?.release || node.release === releases.at(-1)?.release) return []
+  if (failsOnBoth(node)) return []
+  if (node.release !== inService?.release) return undoOwnRollback(subject)
+  if (node.release === releases.at(-1)?.release) return []
   const purpose = `if ${labelOf(channel, node.release)} is the cause`
   return [remedy(purpose, { kind: 'rollback', channel: channel.channel })]
+}
+
+/** Whether the trouble has outlasted a switch of versions, so that switching back would not end it. */
+function failsOnBoth({ faults }: NodeFacts): boolean {
+  return faults?.diagnosis?.shared?.isOngoing === true || Boolean(faults?.outage?.release)
+}
+
+/** For a node whose operator has rolled back the release in service. */
+function undoOwnRollback(subject: Subject): readonly Remedy[] {
+  const { node, channel } = subject
+  const { release } = channel.inService ?? {}
+  const { isAborted, isPaused } = channel.releases.find((one) => one.release === release) ?? {}
+  const isRejected = node.state === 'held' && node.reason?.code === 'operator'
+  if (!isRejected || node.target !== release || isAborted === true || isPaused === true) return []
+  const purpose = `if the rollback is the cause, to start ${labelOf(channel, release)} again`
+  return [onNode(subject, purpose, { kind: 'node-apply', release })]
 }

@@ -26,6 +26,7 @@ type SignersAction =
   | { readonly kind: 'abort' | 'widen-all'; readonly release: string }
   | { readonly kind: 'widen'; readonly release: string; readonly stage?: number }
   | { readonly kind: 'resume'; readonly release: string; readonly exclude?: readonly string[] }
+  | { readonly kind: 'undo-variables'; readonly channel: string; readonly isForced: boolean }
   | { readonly kind: 'go-forward'; readonly channel: string; readonly release: string }
   | {
       readonly kind: 'rollback' | 'release' | 'list-variables' | 'set-variable'
@@ -131,6 +132,13 @@ function argvOf(action: Action): readonly string[] {
       return publish('release', 'DIR', ...channelFlag(action.channel))
     case 'list-variables':
       return publish('env', 'ls', ...channelFlag(action.channel))
+    case 'undo-variables':
+      return publish(
+        'env',
+        'undo',
+        ...(action.isForced ? ['--force'] : []),
+        ...channelFlag(action.channel)
+      )
     case 'set-variable':
       return publish('env', 'set', 'NAME', '--force', ...channelFlag(action.channel))
     default:

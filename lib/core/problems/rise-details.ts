@@ -1,5 +1,5 @@
 /** Describes a rise in errors: its route, whether it has ended, and whether it began on another version. */
-import { PPM } from '../base/units.ts'
+import { PPM, SECOND } from '../base/units.ts'
 import type { RouteChange } from '../records/diagnosis.ts'
 import type { Sample } from '../rollout/analysis/sample.ts'
 import { endLimits, outageShare } from '../rollout/analysis/usual.ts'
@@ -7,6 +7,12 @@ import { countsOf, routeCountsOf, type Counts, type ErrorWatch, type Span } from
 
 type Rise = NonNullable<ErrorWatch['rise']>
 type Outcome = 'failed' | 'unanswered'
+
+/** On a steady clock. Something happened at or before `firstMs`, and at or after `lastMs`. */
+export interface Period {
+  readonly firstMs: number
+  readonly lastMs: number
+}
 
 export interface RiseDetails {
   readonly release: string
@@ -16,8 +22,15 @@ export interface RiseDetails {
   readonly last: Rise | null
   /** The requests of this version since it last failed more than usual. */
   readonly cleanRequests: number
-  /** On this version: `ended` after enough of those requests, and `unknown` before any result. */
-  readonly state: 'unknown' | 'failing' | 'ended'
+  /**
+   * Of this process: `ended` after enough of those requests, and `unknown` before any result.
+   * Failures in one long reading are `unconfirmed`, since they may have ended long before it did.
+   */
+  readonly state: 'unknown' | 'unconfirmed' | 'failing' | 'ended'
+  /** Until the rise has ended, when this version's requests failed. */
+  readonly failed: Period | null
+  /** When this process's requests have succeeded, since any last failed more than usual. */
+  readonly worked: Period | null
   /** The version before this one, if it was failing when the node left it. */
   readonly left: { readonly release: string; readonly routes: readonly string[] } | null
 }
@@ -28,6 +41,8 @@ export const noRiseDetails: RiseDetails = {
   last: null,
   cleanRequests: 0,
   state: 'unknown',
+  failed: null,
+  worked: null,
   left: null
 }
 
@@ -35,6 +50,12 @@ export const noRiseDetails: RiseDetails = {
 const missedFailures = endLimits.evidence
 /** A route counts as affected with this many failures, at this multiple of its usual share. */
 const affected = { count: 3, factor: 2 }
+/** A reading that is no longer than this shows the present. */
+const shortReadingMs = 12 * SECOND
+/** An app works even if this share of its requests fails. */
+const toleratedShare = 0.02
+/** The last requests of a reading are taken to be spread no more thinly than one in this many. */
+const spreadRequests = 20
 
 /** Call it with each window of `watchErrors`, and the watch before and after that window. */
 export function followRise(
@@ -45,29 +66,61 @@ export function followRise(
   const { rise } = after
   const routes = rise === null ? [] : risenRoutes(after, rise)
   const next = { ...details, release, routes, last: rise ?? details.last }
-  const isNew = rise !== null && before.rise === null
-  if (release === details.release) return isNew ? { ...next, ...failing } : next
+  const isNew = rise !== null && before.rise === null && details.state !== 'failing'
+  if (release === details.release) return isNew ? { ...next, ...unknown } : next
   const wasFailing = before.rise !== null && details.state !== 'ended'
   const left = { release: details.release, routes: details.routes.map(({ name }) => name) }
-  return { ...next, cleanRequests: 0, state: 'unknown', left: wasFailing ? left : null }
+  return { ...next, ...unknown, failed: null, worked: null, left: wasFailing ? left : null }
 }
 
-const failing = { cleanRequests: 0, state: 'failing' } as const
+const unknown = { cleanRequests: 0, state: 'unknown' } as const
 
-/** Takes the requests since the last call. They may be read more often than the windows are. */
-export function followRecovery(details: RiseDetails, sample: Sample): RiseDetails {
-  const { last } = details
+/** What the previous process has shown says nothing about the next one, which may have other variables. */
+export function withNewProcess(details: RiseDetails): RiseDetails {
+  return { ...details, ...(details.state !== 'ended' && unknown), worked: null }
+}
+
+/** The requests since the last reading. They may be read more often than the windows are. */
+export interface Reading extends Pick<Span, 'fromMs' | 'toMs'> {
+  readonly sample: Sample
+}
+
+export function followRecovery(details: RiseDetails, reading: Reading): RiseDetails {
+  const { last, state, failed } = details
   if (last === null) return details
+  const { sample, fromMs, toMs } = reading
   const counts = countsOf(sample)
   const allowed = (affected.factor * (last.usualPpm ?? 0) * counts.requests) / PPM
-  if (counts[outcomeOf(last)] > allowed) return { ...details, ...failing }
+  if (counts[outcomeOf(last)] > allowed) {
+    const isPresent =
+      toMs - fromMs <= shortReadingMs || state === 'unconfirmed' || state === 'failing'
+    return {
+      ...details,
+      cleanRequests: 0,
+      state: isPresent ? 'failing' : 'unconfirmed',
+      failed: { firstMs: failed?.firstMs ?? toMs, lastMs: fromMs }
+    }
+  }
   const cleanRequests = details.cleanRequests + counts.requests
   return (cleanRequests * last.count) / last.requests >= missedFailures
-    ? { ...details, cleanRequests, state: 'ended', left: null }
+    ? { ...details, cleanRequests, state: 'ended', failed: null, left: null }
     : { ...details, cleanRequests }
 }
 
-export interface RiseView {
+/** `usual` is that of the watch. */
+export function followSuccess(details: RiseDetails, reading: Reading, usual: Sample): RiseDetails {
+  const { sample, fromMs, toMs } = reading
+  const [{ requests, failed, unanswered }, then] = [countsOf(sample), countsOf(usual)]
+  const usualShare = then.failed / Math.max(1, then.requests)
+  if (failed > Math.max(toleratedShare, affected.factor * usualShare) * requests)
+    return { ...details, worked: null }
+  const successes = requests - failed - unanswered
+  if (successes <= 0) return details
+  const lastMs = toMs - (toMs - fromMs) * Math.min(1, spreadRequests / successes)
+  return { ...details, worked: { firstMs: details.worked?.firstMs ?? toMs, lastMs } }
+}
+
+export interface RiseView extends Pick<RiseDetails, 'failed' | 'worked'> {
   readonly risenRoute: RouteChange | null
   /** Whether the failures of the last rise go on. They can outlast it, by becoming usual. */
   readonly lastRise: RiseDetails['state']
@@ -76,12 +129,15 @@ export interface RiseView {
 }
 
 /** `isRisen` says whether the version that serves now has a rise. */
-export function describeRise({ routes, left, state }: RiseDetails, isRisen: boolean): RiseView {
+export function describeRise(details: RiseDetails, isRisen: boolean): RiseView {
+  const { routes, left, state, failed, worked } = details
   const [worst, ...others] = isRisen ? routes : []
   const isSame = isRisen && (worst === undefined || left?.routes.includes(worst.name) === true)
   return {
     risenRoute: worst === undefined ? null : { ...worst, others: others.length, alias: 0 },
     lastRise: state,
+    failed,
+    worked,
     earlierFailingRelease: isSame ? (left?.release ?? null) : null
   }
 }

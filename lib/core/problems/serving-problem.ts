@@ -7,7 +7,7 @@ import {
   goForward,
   labelOf,
   onNode,
-  replaceVersion,
+  undoChange,
   showFailure,
   showOutput,
   type Subject
@@ -63,7 +63,7 @@ function standstill(subject: Subject, text: string): Omit<Problem, 'channel' | '
     release: null,
     text: `${text}, so the node keeps its version`,
     figure: null,
-    remedies: [showOutput(subject, 'to find the cause'), ...replaceVersion(subject)]
+    remedies: [showOutput(subject, 'to find the cause'), ...undoChange(subject)]
   }
 }
 
@@ -123,9 +123,6 @@ export function doubtProblem(subject: Subject): Omit<Problem, 'channel' | 'node'
     release,
     text: `${label} measures worse so far${route && `: ${route}`}; ${next}`,
     figure: null,
-    remedies: [
-      showOutput(subject, 'to see its output'),
-      ...(isLeaving ? [] : replaceVersion(subject))
-    ]
+    remedies: [showOutput(subject, 'to see its output'), ...(isLeaving ? [] : undoChange(subject))]
   }
 }

@@ -7,6 +7,7 @@ import { bool, fixed, id, oneOf, text, u32, u8, uint } from './codec/primitives.
 import { statusBodyBytesMax } from './frames/status.ts'
 import type { NodeFaults } from './node-faults.ts'
 import { nodePace, nodeTiming, type NodePace } from './node-pace.ts'
+import type { Observation } from './observation.ts'
 import type { RunningProcesses } from './running-processes.ts'
 import { processChecks, type ProcessChecks } from './process-checks.ts'
 import { sharedProcesses, type SharedProcesses } from './shared-processes.ts'
@@ -34,6 +35,7 @@ const runningProcessesTag = 180
 const recordsErrorsTag = 191
 const kindsTag = 214
 const routeNamesTag = 221
+const observationTag = 222
 const runningProcessesMax = 32
 /** A report names this many optional parts that do not work. */
 const partFaultsMax = 4
@@ -127,6 +129,8 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext' | 'reason
   readonly runningProcesses?: RunningProcesses | undefined
   /** It changes all the time, and so is sent only with other news. Older nodes and libraries omit it. */
   readonly pace?: NodePace | undefined
+  /** Present during a rollout or a fault. Like `pace`, it is no news by itself. Older nodes and libraries omit it. */
+  readonly observation?: Observation | undefined
   /** How much depends on its app, from 0 to 100. Older nodes and libraries omit it. */
   readonly responsibility?: number | undefined
   /** Absent without `handover.maxUnavailable`. Older nodes omit it. */
@@ -141,6 +145,8 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext' | 'reason
 
 /** `changes` are the first eight bytes of their ids. */
 const variables = struct({ state: clipped(16), changes: inOrder(reportedChangesMax, fixed(8)) })
+
+const observation = struct({ result: clipped(16), forMs: uint, ageMs: uint, runningMs: opt(uint) })
 
 const nodeGroup = struct({ id: clipped(16), members: uint, maxUnavailable: uint })
 
@@ -296,6 +302,10 @@ function routeNameFields({ routeNames: names }: StatusReport): readonly Ext[] {
   return names ? [{ tag: routeNamesTag, bytes: encodeWhole(routeNames, names, 'status') }] : []
 }
 
+function observationFields({ observation: seen }: StatusReport): readonly Ext[] {
+  return seen ? [{ tag: observationTag, bytes: encodeWhole(observation, seen, 'status') }] : []
+}
+
 function timingFields({ pace }: StatusReport): readonly Ext[] {
   if (pace?.timing === undefined) return []
   return [{ tag: timingTag, bytes: encodeWhole(nodeTiming, pace.timing, 'status') }]
@@ -350,6 +360,7 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     encodeFault('peerTest', peerTest),
     encodeFault('diagnosis', details),
     routeNameFields(value),
+    observationFields(value),
     [...runningFields(value)],
     checksFields(value),
     // Without these, a reader gets the same kinds from the texts. So they displace nothing.
@@ -391,12 +402,14 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const running = read(runningProcessesTag, runningProcesses)
   const checks = read(checksTag, processChecks)
   const names = read(routeNamesTag, routeNames)
+  const seen = read(observationTag, observation)
   const [pace, timing] = [read(paceTag, nodePace), read(timingTag, nodeTiming)]
   return {
     ...value,
     ...known,
     ...(running && { runningProcesses: running }),
     ...(pace && { pace: { ...pace, ...(timing && { timing }) } }),
+    ...(seen && { observation: seen }),
     ...(checks && { checks }),
     ...(names && { routeNames: names }),
     ...(responsibility !== null && { responsibility }),

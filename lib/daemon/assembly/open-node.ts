@@ -79,6 +79,7 @@ export interface OpenNodeOptions {
   /** The app's user, an extra check for trees, and capability overrides. */
   readonly deployer: Pick<DeployerOptions, 'user' | 'check' | 'capabilities'>
   readonly configMistake?: ControlDeps['configMistake']
+  readonly configWarnings?: ControlDeps['configWarnings']
   /** Returns the self-update status. */
   readonly self: () => Promise<SelfUpdateView | null>
   /** Awaited once the app has been started, if there is one, and before the network opens. */
@@ -186,7 +187,7 @@ async function joinNetwork(
 
 function createControlServer(
   context: DaemonContext,
-  { self, local, configMistake, deployer: { user = null } }: OpenNodeOptions,
+  { self, local, configMistake, configWarnings, deployer: { user = null } }: OpenNodeOptions,
   parts: NodeParts
 ): ControlServer {
   const { disk, home, config } = context
@@ -204,6 +205,7 @@ function createControlServer(
     gossip,
     self,
     configMistake,
+    configWarnings,
     isHookRunning,
     kills: () => readKills(home),
     hasOwnArguments: context.config.app.args.length > 0,

@@ -48,6 +48,7 @@ export interface ControlDeps {
   /** Describes a release, and what has changed `since` another. */
   readonly details?: (release: string, since: string | null) => Promise<ReleaseDetails | null>
   readonly configMistake?: (() => Promise<ConfigMistake | null>) | undefined
+  readonly configWarnings?: (() => Promise<readonly string[]>) | undefined
   /** Whether one of the operator's hooks is running. */
   readonly isHookRunning?: () => boolean
   /** The processes that the launcher had to kill, oldest first. */

@@ -52,6 +52,7 @@ import { EventPublisher, type Listener } from './event-publisher.ts'
 import type { StatusView, WhyView } from './views/views.ts'
 import { explainRelease } from './views/why.ts'
 import type { HoldOptions, ApplyOptions } from './operator/overrides.ts'
+import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import { variablesFault } from './variables-controller.ts'
 import type { NodeGroup } from '../../core/records/node-group.ts'
 
@@ -233,6 +234,11 @@ export class Node extends Resource {
     return this.#stops?.group
   }
 
+  /** What the last decision says of the rollout. */
+  get rolloutView(): RolloutView | undefined {
+    return this.#controller.decision?.view
+  }
+
   async status(): Promise<StatusView> {
     const disk = await this.#services.checkDisk?.()
     const snapshot = await this.#snapshot()
@@ -262,11 +268,15 @@ export class Node extends Resource {
       ...this.#controller.analysis.fault
     }
     const outage = await this.#faults.readOutage(faults, this.#services.findServiceError)
-    const diagnosis = this.#faults.diagnose(status, faults, this.#controller.analysis.measured)
-    const shown = withProbeFault(status, parts)
+    const { measured } = this.#controller.analysis
+    const diagnosis = this.#faults.diagnose(status, faults, measured)
+    const shown = {
+      ...withProbeFault(status, parts),
+      faults: { ...faults, ...outage, ...diagnosis }
+    }
     return {
       ...shown,
-      faults: { ...faults, ...outage, ...diagnosis },
+      ...this.#faults.observe(shown, measured, () => this.pace.timing?.runningMs ?? null),
       ...(variables && { variables })
     }
   }

@@ -51,6 +51,7 @@ export interface VariablesView {
   readonly state: VariablesPhase
   /** The references of the changes that the app has, oldest first. */
   readonly changes: readonly string[]
+  readonly trial?: { readonly names: readonly string[]; readonly isReverting: boolean }
 }
 
 interface VariablesControllerDeps {
@@ -94,7 +95,20 @@ export class VariablesController {
     const { phase } = this.#decision
     // A release that was starting while a change passed gets it by a handover without a trial.
     const isDue = phase === 'applied' && this.#deps.services.variables?.handover() === 'pending'
-    return { state: isDue ? 'waiting' : phase, changes: this.#state.working.changes }
+    const { working, trial } = this.#state
+    const view = { state: isDue ? 'waiting' : phase, changes: working.changes } as const
+    if (trial === null) return view
+    const isReverting = trial.phase === 'reverting'
+    return { ...view, trial: { names: this.#namesOnTrial(trial), isReverting } }
+  }
+
+  #namesOnTrial({ tried, previous, judged }: Trial): readonly string[] {
+    const { services, options } = this.#deps
+    const refs = previous ? tried.changes.filter((ref) => !previous.changes.includes(ref)) : judged
+    const edits = channelChanges(services.authority.trustState, options.channel)
+      .changes.filter((known) => refs.includes(changeRef(known)))
+      .flatMap(({ body }) => body.edits)
+    return [...new Set(edits.map(({ name }) => name))]
   }
 
   get delaysUpgrade(): boolean {

@@ -29,7 +29,7 @@ interface DaemonOptions {
   readonly origins: ReadonlyMap<string, string>
   /** Reads the configuration again; null while it is invalid. */
   readonly readConfig: () => Promise<LoadedConfig | null>
-  readonly settings: Pick<WorkingSettings, 'mistake' | 'isCorrected'>
+  readonly settings: Pick<WorkingSettings, 'mistake' | 'isCorrected' | 'warnings'>
 }
 
 /**
@@ -61,6 +61,7 @@ export async function runDaemon(
       isShutdown,
       deployer: { user },
       configMistake: async () => await options.settings.mistake(),
+      configWarnings: async () => await options.settings.warnings(),
       // Meanwhile the app is started and supervised. Without one, a wrong address is an error.
       beforeNetwork: async (hasApp) => {
         if (hasApp) await waitForAddress(context, config.swarm.host, signal)

@@ -7,6 +7,7 @@ import { fromText, toText } from '../../core/base/bytes.ts'
 import { attempt, isOtaError, orNull } from '../../core/base/errors.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import * as json from '../../core/records/json-format.ts'
+import { dropInWarnings } from '../../host/config/layers.ts'
 import {
   parseLayer,
   requireValid,
@@ -82,6 +83,11 @@ export class WorkingSettings {
     if (isOtaError(loaded)) return { text: loaded.message, isReloaded }
     if (loaded === null || this.#fallback?.refused !== this.#encode(loaded)) return null
     return { text: this.#fallback.text, isReloaded }
+  }
+
+  /** The drop-ins that are not read because of their names. */
+  async warnings(): Promise<readonly string[]> {
+    return (await orNull(() => dropInWarnings(this.#inputs.file))) ?? []
   }
 
   /** Whether the daemon runs on the previous settings, although the mistake is gone. */

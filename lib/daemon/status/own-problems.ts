@@ -2,6 +2,8 @@
 import { releaseFacts, type ChannelFacts } from '../../core/problems/facts.ts'
 import { listProblems } from '../../core/problems/list-problems.ts'
 import type { Problem } from '../../core/problems/types.ts'
+import { changeFacts } from '../../core/problems/variable-changes.ts'
+import type { FleetView } from '../../core/variables/current.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
 import { releaseInService } from '../../core/rollout/outcome/in-service.ts'
 import type { FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
@@ -11,9 +13,9 @@ import type { StatusView, WhyView } from '../node/views/views.ts'
 export function ownProblems(
   status: StatusView,
   report: StatusReport,
-  fleet: FleetKnowledge & Pick<ChannelFacts, 'names'>
+  fleet: FleetKnowledge & Pick<ChannelFacts, 'names'> & { readonly pool: Pick<FleetView, 'trials'> }
 ): readonly Problem[] {
-  const { channel, node: key, running, rollout } = status
+  const { channel, node: key, running, rollout, observation, variables } = status
   const { name, kind, target, state, reason, rates, faults = {} } = report
   const inService = releaseInService(fleet, channel)
   const node = {
@@ -24,6 +26,8 @@ export function ownProblems(
     reason,
     faults,
     rollout,
+    ...(observation && { observation }),
+    ...(variables && { variables }),
     release: running?.release ?? null,
     target: target && toZ32(target),
     rates: rates && { ...rates, release: toZ32(rates.release) }
@@ -34,13 +38,14 @@ export function ownProblems(
     rollout: rolloutFacts(status),
     // The node times how long it has been behind, and so needs no other estimate.
     inService: inService && { release: toZ32(inService.id), forMs: 0 },
+    changes: changeFacts({ ...fleet, trials: fleet.pool.trials }, channel),
     nodes: [node],
     ...(fleet.names && { names: fleet.names })
   }
   return listProblems({ channels: [facts], isLocal: true })
 }
 
-function rolloutFacts({ rollout, treatment, node }: StatusView): ChannelFacts['rollout'] {
+export function rolloutFacts({ rollout, treatment, node }: StatusView): ChannelFacts['rollout'] {
   if (rollout === null) return null
   const { release, phase, stage, aborted = false, retrying = 0 } = rollout
   const hasEnded = phase === 'halted' || phase === 'completed'

@@ -1,6 +1,7 @@
 import { hostname } from 'node:os'
 import { orNull } from '../../core/base/errors.ts'
 import type { Closable } from '../../core/base/resource.ts'
+import { hasRecovered, recoveredText } from '../../core/problems/observation.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { RunnerStatus } from '../../host/deploy/runners/registry.ts'
@@ -224,6 +225,7 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
           .map((ref) => fromHex(ref.slice(0, 16)))
       }
     }),
+    ...(status.observation && { observation: status.observation }),
     ...faultsField(status)
   }
 }
@@ -259,13 +261,10 @@ function activeState(status: StatusView): ReportedState | null {
     const failure = hasOnlyOneRelease(status)
       ? 'it failed its trial, and has no previous version'
       : 'the rollback failed'
-    const reason = faults?.hasReturned
-      ? statusReason('TAKE_BACK_FAILED', returnedText)
-      : faults?.staysRolledBack
-        ? statusReason('TAKE_BACK_FAILED', sentences.operatorRollback, {
-            kind: 'operator-rollback'
-          })
-        : statusReason('TAKE_BACK_FAILED', failure)
+    const text = faults?.hasReturned ? returnedText : failure
+    const reason = faults?.staysRolledBack
+      ? statusReason('TAKE_BACK_FAILED', sentences.operatorRollback, { kind: 'operator-rollback' })
+      : statusReason('TAKE_BACK_FAILED', hasRecovered(status) ? recoveredText : text)
     return { state: 'failed', reason }
   }
   if (faults?.app?.isExcused && state !== 'back' && state !== 'cutover') {

@@ -8,6 +8,7 @@ import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { graceMs } from '../../core/problems/facts.ts'
 import { describeDisk, describeErrors } from '../../core/problems/fault-text.ts'
 import { nameNodes } from '../../core/problems/name-nodes.ts'
+import { mayBeOver } from '../../core/problems/observation.ts'
 import { describeProcessFault } from '../../core/problems/process-problems.ts'
 import { checkNames, describeChecks, processesMax } from '../../core/records/process-checks.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
@@ -83,7 +84,7 @@ function statusRow(
   const detailsWith = (invite: string): readonly string[] => [
     departure === 'stopped' ? 'shut down' : '',
     isCurrent ? '' : `last reported: ${report.state}`,
-    faults?.errors ? describeErrors(faults.errors, faults.diagnosis?.worksAgain) : '',
+    faults?.errors ? describeErrors(faults.errors, mayBeOver(report)) : '',
     faults?.disk ? describeDisk(faults.disk) : '',
     ...(faults?.processes ?? []).map((one) => `process "${one.name}" ${describeProcessFault(one)}`),
     reason === null ? '' : subject + describeReason(reason),
@@ -113,12 +114,22 @@ function statusRow(
     rates,
     rollout: rollout && { release: toZ32(rollout.release), phase: rollout.phase },
     ...(faults && { faults }),
-    ...(isCurrent && report.runningProcesses && { processes: report.runningProcesses }),
-    ...(isCurrent && report.pace && { pace: report.pace }),
-    ...(isCurrent && report.group && { group: report.group }),
+    ...(isCurrent && presentOf(report)),
     ...(report.checks && { checks: report.checks }),
     detail: detailWith(report.hasInvite === true ? 'still has its invite file' : ''),
     ...(report.hasInvite === true && { detailWithoutInvite: detailWith('') })
+  }
+}
+
+/** What only a current report says. */
+function presentOf(report: KnownStatus['report']): Partial<NodeRow> {
+  const { runningProcesses: processes, pace, group, observation, variables } = report
+  return {
+    ...(processes && { processes }),
+    ...(pace && { pace }),
+    ...(group && { group }),
+    ...(observation && { observation }),
+    ...(variables && { variables: { ...variables, changes: variables.changes.map(toHex) } })
   }
 }
 

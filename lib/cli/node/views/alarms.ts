@@ -1,5 +1,6 @@
 import type { Code } from '../../../core/base/error-codes.ts'
 import { hasOnlyOneRelease, type OtherReleases } from '../../../core/cutover/only-release.ts'
+import { hasRecovered, recoveredText } from '../../../core/problems/observation.ts'
 import { probeFault } from '../../../core/records/node-faults.ts'
 import type { StatusView } from '../../../daemon/node/views/views.ts'
 
@@ -58,6 +59,8 @@ export function describeAlarm(
     return `${noPreviousText}: wait for the signers to release a fix, or correct the machine or its settings`
   if (code === 'HEALTH_FAILED' && node?.app?.health === 'well' && isWorse(node.analysis))
     return 'the app passes its health probes, but the analysis has found a regression: see ota-node why'
+  if (code === 'TAKE_BACK_FAILED' && hasRecovered(node ?? {}))
+    return `${recoveredText}; the node goes on by itself`
   if (code === 'TAKE_BACK_FAILED' && node?.faults?.diagnosis?.isUnblamed === true)
     return 'the rollback failed: the node keeps trying by itself; see ota-node why'
   if (code === 'NOTHING_PERMITTED' && node?.wayBack === 'none')

@@ -1,3 +1,4 @@
+import { SECOND } from '../../../core/base/units.ts'
 import { isOtherChannel } from '../../../core/problems/name-nodes.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { problemId, type Problem } from '../../../core/problems/types.ts'
@@ -5,12 +6,21 @@ import type { KnownNodes } from '../../../publisher/dashboard/page/wording.ts'
 import type { Output } from '../../shared/output.ts'
 import { problemLines, remedyId } from '../../shared/problem-rows.ts'
 
-/** Prints problems to a log: each when it appears, and not again when only its figure changes. */
+/** A share of failed requests is printed again once it has changed by this factor and by this much. */
+const muchChange = { factor: 2, share: 0.05 }
+/** Nodes count their requests every 30 seconds, so they report one outage at different times. */
+const calmMs = 40 * SECOND
+
+/** Prints problems to a log: each when it appears, and again when it gets worse or its figure changes much. */
 export class ProblemPrinter {
   readonly #out: Output
   readonly #hasChannels: () => boolean | undefined
   #printed: ReadonlySet<string> = new Set()
   #severities: ReadonlyMap<string, Problem['severity']> = new Map()
+  /** By `problemId`, the share of failed requests that the log has last given. */
+  #shares: ReadonlyMap<string, number> = new Map()
+  /** When the list last had failed requests; null once the log has said that no problem is left. */
+  #errorsMs: number | null = null
   /** The steps of failures that the text has had since there was last no problem. */
   readonly #failureSteps = new Set<string>()
   /** The commands of the current problems, which the log already has. */
@@ -33,17 +43,27 @@ export class ProblemPrinter {
   }
 
   /** With `--json`, every change prints the whole list. */
-  print(problems: readonly Problem[], fleet?: KnownNodes): void {
+  print(problems: readonly Problem[], fleet?: KnownNodes & { readonly atMs?: number }): void {
     const before = this.#printed
+    const changed = problems.filter((problem) => this.#hasChangedMuch(problem))
     const added = problems.filter((problem) => !before.has(identify(problem)))
     this.#printed = new Set(problems.map(identify))
-    if (added.length === 0 && this.#printed.size === before.size) return
-    const news = added.filter((problem) => this.#isNews(problem))
-    const text =
-      problems.length === 0
-        ? 'no problems are reported any more'
-        : this.lines(news, fleet, this.#remedies)
+    const isEnd = this.#isEnd(problems, fleet?.atMs)
+    if (added.length + changed.length === 0 && this.#printed.size === before.size) {
+      if (isEnd && !this.#out.options.json) this.#out.result('problems', { problems }, endText)
+      return
+    }
+    const news = problems.filter(
+      (one) => changed.includes(one) || (added.includes(one) && this.#isNews(one))
+    )
+    const text = isEnd ? endText : this.lines(news, fleet, this.#remedies)
     this.#out.result('problems', { problems }, text)
+    this.#shares = new Map(
+      problems.flatMap((one) => {
+        const share = news.includes(one) ? shareOf(one) : this.#shares.get(problemId(one))
+        return share === undefined ? [] : [[problemId(one), share] as const]
+      })
+    )
     if (problems.length === 0) this.#failureSteps.clear()
     for (const problem of news)
       if (problem.kind === 'failed' || problem.kind === 'regression')
@@ -54,6 +74,24 @@ export class ProblemPrinter {
     )
   }
 
+  /** Whether to say now that no problem is left. */
+  #isEnd(problems: readonly Problem[], nowMs = Infinity): boolean {
+    const hasErrors = problems.some(({ kind }) => kind === 'errors') && nowMs < Infinity
+    if (problems.length > 0) this.#errorsMs = hasErrors ? nowMs : (this.#errorsMs ?? -Infinity)
+    if (problems.length > 0 || this.#errorsMs === null || nowMs < this.#errorsMs + calmMs)
+      return false
+    this.#errorsMs = null
+    return true
+  }
+
+  /** The share of a problem that is over only fades. */
+  #hasChangedMuch(problem: Problem): boolean {
+    const [last, now] = [this.#shares.get(problemId(problem)), shareOf(problem)]
+    if (problem.severity !== 'critical' || last === undefined || now === undefined) return false
+    const [low, high] = [Math.min(last, now), Math.max(last, now)]
+    return high >= muchChange.factor * low && high - low >= muchChange.share
+  }
+
   /** The text leaves out a problem that has only become less severe, or that a retry has repeated. */
   #isNews(problem: Problem): boolean {
     if (this.#failureSteps.has(identify(problem))) return false
@@ -61,6 +99,12 @@ export class ProblemPrinter {
       problem.severity === 'critical' || this.#severities.get(problemId(problem)) !== 'critical'
     )
   }
+}
+
+const endText = 'no problems are reported any more'
+
+function shareOf({ figure }: Problem): number | undefined {
+  return figure?.unit === 'ratio' ? figure.value : undefined
 }
 
 /** A problem is news again if it gets worse, or if another command helps. */

@@ -1,8 +1,19 @@
 import type { Clock } from '../../../core/base/ports.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import { emptyErrorWatch, watchErrors, type Span } from '../../../core/problems/error-rise.ts'
-import { followRecovery, followRise, noRiseDetails } from '../../../core/problems/rise-details.ts'
+import {
+  asPast,
+  emptyErrorWatch,
+  watchErrors,
+  type Span
+} from '../../../core/problems/error-rise.ts'
+import {
+  followRecovery,
+  followRise,
+  followSuccess,
+  noRiseDetails,
+  withNewProcess
+} from '../../../core/problems/rise-details.ts'
 import {
   unmeasuredText,
   type AppMeasurement,
@@ -21,7 +32,7 @@ import {
 import type { AnalysisStore } from './analysis-store.ts'
 
 /** How often the counters are read while requests fail, so that the end of that shows early. */
-const recoveryCheckMs = 10 * SECOND
+const recoveryCheckMs = 5 * SECOND
 
 /** Turns cumulative counters into windows and adds them to the history. */
 export class TrafficSampler {
@@ -38,6 +49,8 @@ export class TrafficSampler {
   #lastRouted: AppMeasurement | undefined
   /** The same from any reading, also from one between two windows. */
   #lastChecked: AppMeasurement | undefined
+  /** Null before the first reading, whose counters may be much older than this daemon. */
+  #checkedMs: number | null = null
   #readMs: number
 
   constructor(
@@ -70,7 +83,10 @@ export class TrafficSampler {
     return this.#clock.steadyMs() - this.#readMs
   }
 
-  /** Takes the usual share of errors from the stored history, so that a restart does not lose it. */
+  /**
+   * Takes the usual share of errors from the stored history, and the size of the last rise, so that a
+   * restart loses neither. Only new requests say whether the app fails now.
+   */
   recallErrors(): void {
     const nowMs = this.#readMs
     const offsetMs = nowMs - this.#clock.wallMs()
@@ -79,8 +95,9 @@ export class TrafficSampler {
       const fromMs = Math.min(nowMs, wallMs + offsetMs)
       const toMs = Math.min(nowMs, fromMs + blockMs)
       this.#watchErrors(sample, { release, fromMs, toMs })
-      this.riseDetails = followRecovery(this.riseDetails, sample)
     }
+    this.errors = asPast(this.errors)
+    this.riseDetails = { ...noRiseDetails, last: this.riseDetails.last }
   }
 
   /** Whether the last reading included the release. */
@@ -153,11 +170,19 @@ export class TrafficSampler {
 
   #checkRecovery(apps: readonly AppMeasurement[]): void {
     const app = apps.find((one) => one.isRouted && one.release === this.riseDetails.release)
+    const [fromMs, toMs] = [this.#checkedMs, this.#clock.steadyMs()]
+    if (app !== undefined || fromMs === null) this.#checkedMs = toMs
     if (app === undefined) return
-    const before = this.#lastChecked?.series === app.series ? this.#lastChecked : null
+    const isSame = this.#lastChecked?.series === app.series
+    // A process that gets its traffic back still has the counters of its earlier requests.
+    const before = isSame
+      ? this.#lastChecked
+      : this.#apps.find(({ series }) => series === app.series)
     this.#lastChecked = app
-    if (this.riseDetails.last !== null)
-      this.riseDetails = followRecovery(this.riseDetails, sampleBetween(before, app, 0))
+    if (fromMs === null) return
+    const reading = { sample: sampleBetween(before ?? null, app, 0), fromMs, toMs }
+    const details = isSame ? this.riseDetails : withNewProcess(this.riseDetails)
+    this.riseDetails = followSuccess(followRecovery(details, reading), reading, this.errors.usual)
   }
 
   /**

@@ -63,7 +63,8 @@ function hasSymptom(
   const isKept = analysis?.state === 'failed' && analysis.release === running?.release
   const hasFinding = isKept || isInDoubt || affectedStates.has(analysis?.state ?? '')
   const hasRecovered = lastRise === 'ended'
-  if (!hasFinding) return lastRise === 'failing' || (faults.errors !== undefined && !hasRecovered)
+  const hasFailed = lastRise === 'failing' || lastRise === 'unconfirmed'
+  if (!hasFinding) return hasFailed || (faults.errors !== undefined && !hasRecovered)
   // Only the analysis sees the end of slowness or of failing jobs.
   return !(hasRecovered && failedMeasures.has(compared?.route?.measure ?? ''))
 }

@@ -12,6 +12,7 @@ import {
   followFailures
 } from '../../../core/problems/failure-trail.ts'
 import { graceMs } from '../../../core/problems/facts.ts'
+import { observe } from '../../../core/problems/observation.ts'
 import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import type { FindingKind } from '../../../core/records/status-reason.ts'
@@ -40,6 +41,9 @@ const stepMs = 5 * SECOND
 /** After a person's rollback, it takes a while to see whether the next version fails too. */
 const sharedAfterMs = MINUTE
 
+/** By then, a new daemon's analysis has compared the app again. */
+const recomparedMs = 150 * SECOND
+
 /**
  * Times how long the node has been without a healthy app, and behind a completed release. It also remembers
  * what has failed before the present version or attempt.
@@ -54,6 +58,7 @@ export class FaultMonitor {
   #finding: { readonly release: string; readonly kind: FindingKind } | null = null
   #compared: Diagnosis['compared'] = null
   #failures = emptyFailureTrail
+  #hasAnalysed = false
   /** When this process learned that each release had completed. */
   readonly #completedMs = new Map<string, number>()
 
@@ -81,6 +86,7 @@ export class FaultMonitor {
 
   onEvent(event: string, { release, state }: Readonly<Record<string, unknown>>): void {
     if (typeof release !== 'string') return
+    this.#hasAnalysed ||= event === 'analysis'
     if (event === 'analysis' && state === 'outage') this.#sharedRelease = release
     if (event === 'analysis' && state === 'passed') this.#sharedRelease = null
     if (event === 'halted') this.#completedMs.delete(release)
@@ -148,6 +154,26 @@ export class FaultMonitor {
     const last = faults.regression && isRetry && this.#compared
     this.#compared = measured.compared ?? (last ? { ...last, isInDoubt: false } : null)
     return diagnose(state, { ...status, faults }, { ...measured, compared: this.#compared, shared })
+  }
+
+  /** Only a fault or an open rollout needs it. `runningMs` is that of the node's pace. */
+  observe(
+    { faults = {}, analysis, rollout, running }: StatusView,
+    measured: Measured,
+    runningMs: () => number | null
+  ): Pick<StatusView, 'observation'> {
+    const { app, errors, processes, diagnosis } = faults
+    const isCanary = rollout?.release === running?.release && rollout?.phase !== 'completed'
+    if (running === null || !(isCanary || [app, errors, processes, diagnosis].some(Boolean)))
+      return {}
+    const isFindingStored =
+      (analysis?.state === 'outage' || analysis?.state === 'verifying') &&
+      !this.#hasAnalysed &&
+      this.#since(this.#startedMs) < recomparedMs
+    const seen = { ...measured, trail: this.#failures, faults, isFindingStored }
+    return {
+      observation: { ...observe(seen, this.#deps.clock.steadyMs()), runningMs: runningMs() }
+    }
   }
 
   /** Both releases, if a rollback fails the same test or prints errors as the release that it has replaced. */

@@ -1,5 +1,6 @@
 import type { Code } from '../../../core/base/error-codes.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
+import type { Observation } from '../../../core/records/observation.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
 import type { ApprovalsView } from '../../../core/rollout/approval/summary.ts'
 import type { ApprovalNeed } from '../../../core/rollout/eligibility/version-step.ts'
@@ -99,8 +100,15 @@ export interface StatusView {
   readonly pids: { readonly daemon: number; readonly launcher: number }
   /** What the node finds wrong with itself. Omitted by older daemons. */
   readonly faults?: NodeFaults
+  /** Present during a rollout or a fault. Omitted by older daemons. */
+  readonly observation?: Observation
   /** Omitted if the channel has never had variables. */
-  readonly variables?: { readonly state: string; readonly changes: readonly string[] }
+  readonly variables?: {
+    readonly state: string
+    readonly changes: readonly string[]
+    /** The names whose values are on trial, or are being taken back after one. */
+    readonly trial?: { readonly names: readonly string[]; readonly isReverting: boolean }
+  }
   /** Active alarm codes, newest last. */
   readonly alarms: readonly string[]
 }

@@ -135,8 +135,8 @@ export class StatusReporter {
   /** Publishes the status now if it has changed or is due. Returns whether it had changed. */
   async report(): Promise<boolean> {
     const report = await this.#source.read()
-    // Its pace differs at every reading, and is no news by itself.
-    const body = encodeStatusReport({ ...report, pace: undefined })
+    // These differ at every reading, and are no news by themselves.
+    const body = encodeStatusReport({ ...report, pace: undefined, observation: undefined })
     const isChanged = this.#body === null || !equal(body, this.#body)
     if (this.#isClosed || !(isChanged || this.#isDue)) return false
     this.#isDue = false

@@ -60,7 +60,11 @@ export class SiteNode {
     const supervise = async (): Promise<void> => {
       while (!signal.aborted) {
         const { config, origins } = await read()
-        const settings = { mistake: async () => null, isCorrected: async () => false }
+        const settings = {
+          mistake: async () => null,
+          isCorrected: async () => false,
+          warnings: async () => []
+        }
         const options = { log, signal, rest: null, origins, readConfig: read, settings }
         await runDaemon(home, config, options)
       }

@@ -37,7 +37,7 @@ class Watched {
       const before = this.watch
       this.watch = watchErrors(before, sample, span)
       this.details = followRise(this.details, { before, after: this.watch }, span)
-      this.details = followRecovery(this.details, sample)
+      this.details = followRecovery(this.details, { ...span, sample })
     }
     return this
   }

@@ -1,0 +1,69 @@
+/** Finds the change that a node's trouble has followed: new variables, or the switch to its version. */
+import { listFirst } from '../base/format-text.ts'
+import { MINUTE } from '../base/units.ts'
+import type { ChannelFacts, NodeFacts } from './facts.ts'
+import { isFailing } from './old-version-failure.ts'
+import {
+  changesOnTrial,
+  describeTrial,
+  hasChange,
+  namesOf,
+  type ChangeFacts
+} from './variable-changes.ts'
+
+/** A trouble that begins later than this after a change has probably another cause. */
+const followsMs = 30 * MINUTE
+const namedMax = 5
+
+/** Since when the node has had its trouble, as an age. An older node does not say. */
+function troubleAgeMs({ observation, ageMs = 0 }: NodeFacts): number {
+  const isTroubled = observation?.result === 'fails' || observation?.result === 'unconfirmed'
+  return ageMs + (isTroubled ? observation.forMs : 0)
+}
+
+function switchAgeMs({ observation, ageMs = 0 }: NodeFacts): number | null {
+  const runningMs = observation?.runningMs ?? null
+  return runningMs === null ? null : ageMs + runningMs
+}
+
+/** Whether the node's version is known to have run for a long time before its trouble began. */
+export function isLongAfterSwitch(node: NodeFacts): boolean {
+  return (switchAgeMs(node) ?? 0) - troubleAgeMs(node) > followsMs
+}
+
+export interface SuspectedVariables {
+  readonly changes: readonly ChangeFacts[]
+  readonly isOnTrial: boolean
+}
+
+/** Null unless variables were the last thing to change before the trouble, which other values do not have. */
+export function suspectedVariables(
+  { changes = [], nodes }: ChannelFacts,
+  node: NodeFacts
+): SuspectedVariables | null {
+  const troubleMs = troubleAgeMs(node)
+  const tried = changesOnTrial(node.variables, changes)
+  const applied = changes.filter((one) => hasChange(node.variables, one)).slice(-1)
+  const onTrial = tried.filter(({ ageMs }) => ageMs >= troubleMs)
+  const inForce = applied.filter(
+    ({ ageMs }) =>
+      ageMs >= troubleMs && ageMs < Math.min(troubleMs + followsMs, switchAgeMs(node) ?? Infinity)
+  )
+  const suspects = onTrial.length > 0 ? onTrial : inForce
+  const lacksThem = ({ variables }: NodeFacts): boolean =>
+    variables?.state !== 'trying' && !suspects.some((one) => hasChange(variables, one))
+  const failsAlike = (other: NodeFacts): boolean =>
+    other.release === node.release && isFailing(other) && lacksThem(other)
+  if (suspects.length === 0 || nodes.some(failsAlike)) return null
+  return { changes: suspects, isOnTrial: onTrial.length > 0 }
+}
+
+/** Follows the description of a trouble. Empty if no variables are suspected. */
+export function describeSuspects(suspected: SuspectedVariables | null): string {
+  if (suspected === null) return ''
+  const { changes, isOnTrial } = suspected
+  const names = namesOf(changes)
+  if (!isOnTrial) return `it began after a change of ${listFirst(names, namedMax)}`
+  const isReverting = changes.every(({ verdict }) => verdict === 'failed')
+  return `${isReverting ? 'it is' : 'it has'} ${describeTrial({ names, isReverting })}`
+}

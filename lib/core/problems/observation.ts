@@ -1,0 +1,56 @@
+/** Dates what a node has seen of its app, and reads those dates. */
+import type { NodeFaults } from '../records/node-faults.ts'
+import type { Observation } from '../records/observation.ts'
+import type { FailureTrail } from './failure-trail.ts'
+import type { Period, RiseView } from './rise-details.ts'
+
+interface Seen extends Pick<RiseView, 'lastRise' | 'failed' | 'worked'> {
+  readonly trail: FailureTrail
+  readonly faults: NodeFaults
+  /** The analysis has found the app affected, but before the daemon started. */
+  readonly isFindingStored: boolean
+}
+
+/** `nowMs` is on the clock of the periods. */
+export function observe(seen: Seen, nowMs: number): Omit<Observation, 'runningMs'> {
+  const { trail, faults, lastRise, failed, worked, isFindingStored } = seen
+  const { workingSinceMs, failingSinceMs } = trail
+  const dated = (result: string, { firstMs, lastMs }: Period) => ({
+    result,
+    forMs: Math.max(0, Math.round(nowMs - firstMs)),
+    ageMs: Math.max(0, Math.round(nowMs - lastMs))
+  })
+  const since = (firstMs: number): Period => ({ firstMs, lastMs: nowMs })
+  if (workingSinceMs === null && failingSinceMs !== null)
+    return dated('fails', since(Math.min(failingSinceMs, failed?.firstMs ?? nowMs)))
+  const isOpen = faults.errors !== undefined && lastRise !== 'ended'
+  if (isOpen && lastRise === 'failing') return dated('fails', failed ?? since(nowMs))
+  if (isOpen || (isFindingStored && lastRise !== 'failing' && !worksAgain({ faults })))
+    return dated('unconfirmed', failed ?? since(nowMs))
+  if (workingSinceMs === null) return dated('unknown', since(nowMs))
+  return worked === null
+    ? dated('passes', since(workingSinceMs))
+    : dated('works', { ...worked, firstMs: Math.max(worked.firstMs, workingSinceMs) })
+}
+
+interface Observed {
+  readonly faults?: NodeFaults | undefined
+  readonly observation?: Observation | undefined
+}
+
+/** Whether the node's app works now, whatever its other faults say of the last minutes. */
+export function worksAgain({ faults }: Observed): boolean {
+  return faults?.diagnosis?.worksAgain === true
+}
+
+/** Whether the node's faults are about the past, or may be. */
+export function mayBeOver(node: Observed): boolean {
+  return worksAgain(node) || node.observation?.result === 'unconfirmed'
+}
+
+/** Whether a rollback has failed without blame on the release, and the app has worked since. */
+export function hasRecovered(node: Observed): boolean {
+  return worksAgain(node) && node.faults?.diagnosis?.isUnblamed === true
+}
+
+export const recoveredText = 'the app works again after an attempt to roll back'
