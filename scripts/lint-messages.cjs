@@ -29,6 +29,8 @@ const searches = new Set(
   'includes startsWith endsWith indexOf lastIndexOf search match matchAll'.split(' ')
 )
 const cuts = new Set('split slice substring substr replace replaceAll'.split(' '))
+/** Looking for one message among others finds out which kind they are. */
+const listSearches = new Set(['includes', 'indexOf', 'lastIndexOf'])
 const lookups = new Set(['has', 'get', 'includes', 'indexOf'])
 const patternMethods = new Set(['test', 'exec'])
 /** Methods whose result is still the same message, or a list of them. */
@@ -198,6 +200,7 @@ class Values {
     const { object, method } = methodCall(node)
     if (selections.has(method)) return again(object)
     if (node.type !== 'Identifier') return partsOf(node).some(again)
+    if (listName.test(node.name)) return true
     return this.#someOrigin(
       node,
       seen,
@@ -278,6 +281,8 @@ class Checks {
     if (patternMethods.has(method)) return this.#isMessage(first) || this.#seeksWords(object, first)
     const isLookup = lookups.has(method) && this.#isMessage(first, isProse)
     if (isLookup && this.#seeksWords(object, first)) return true
+    const seeksMessage = listSearches.has(method) && isProse(lastName(unwrap(first)))
+    if (seeksMessage && this.#values.isList(object, isAny, new Set())) return true
     if (!searches.has(method) && !cuts.has(method)) return false
     return this.#isMessage(object) || this.#seeksWords(first, object)
   }

@@ -42,6 +42,8 @@ const forbidden = [
   'const [first] = view.reasons; first.includes(part)',
   'view.reasons[0]?.includes(part)',
   'view.reasons.join().includes(part)',
+  'view.reasons.includes(hold)',
+  'const reasons = [...new Set(own)]; holds(context).some((one) => reasons.includes(one))',
   // Words, in any string.
   "value.startsWith('rolled back after')",
   '/not downloaded/.test(value)',
@@ -60,6 +62,7 @@ const allowed = [
   "reason.text === ''",
   'problem.text !== last.text',
   'view.reasons.slice(0, 3)',
+  "const reasons = ['disk', 'port']; reasons.includes(op.reason)",
   "path.startsWith('/dev/')",
   "text.split('\\n')",
   "output.includes('no such file')",

@@ -48,6 +48,48 @@ export type Problem = {
   readonly explainedBy?: 'outage'
 }
 
+/** Why a rollout needs a person. */
+export type NeedCause =
+  | 'failed'
+  | 'lost'
+  | 'rejected'
+  | 'number'
+  | 'paused'
+  | 'trust'
+  | 'question'
+  | 'approval'
+  | 'members'
+  | 'busy'
+  | 'operator'
+  | 'outage'
+  | 'unpassed'
+  | 'reading'
+  | 'stalled'
+
+/** What a rollout waits for. `nodes` is the usual course of its plan. */
+export type WaitCause =
+  | 'nodes'
+  | 'answer'
+  | 'verdict'
+  | 'condition'
+  | 'planned'
+  | 'outage'
+  | 'reading'
+  | 'unpassed'
+  | 'members'
+  | 'time'
+
+/** Whether a rollout that is not complete goes on by itself. */
+export type Outlook = {
+  readonly needsPerson: boolean
+  /** Readers must expect further causes. */
+  readonly cause: NeedCause | WaitCause
+  /** It begins with the release's label. It quotes nodes, so escape it. */
+  readonly text: string
+  /** The recommended command, and then its alternatives. Empty unless it needs a person. */
+  readonly remedies: readonly Remedy[]
+}
+
 /** The same for as long as the problem lasts, while its text and figure change. */
 export function problemId({ kind, channel, node, release, process }: Problem): string {
   return [kind, channel, node?.key, release, ...(process ? [process] : [])].join('/')

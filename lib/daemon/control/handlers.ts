@@ -20,6 +20,9 @@ import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { DeploymentView } from '../status/deployment.ts'
 import { killWarnings, mistakeProblem } from '../status/local-notices.ts'
 import type { ReleaseDetails } from '../status/release-details.ts'
+import type { StatusReport } from '../../core/records/status-report.ts'
+import type { NodeStatus } from '../status/node-status.ts'
+import { ownOutlook } from '../status/own-outlook.ts'
 import { ownProblems, refusedReleases } from '../status/own-problems.ts'
 import { buildFleetReport } from '../status/publish-status.ts'
 import type { BundleService } from '../bundles/bundle-service.ts'
@@ -148,7 +151,7 @@ export function createControlHandlers(
       return {
         ...status,
         ...audienceOf(deps),
-        ...(isSwitchPlanned(deps, status) && { isSwitchPlanned: true as const }),
+        ...rolloutFields(node, deps, { ...status, problems }, report),
         problems: mistake === null ? problems : [...problems, mistakeProblem(mistake)],
         refusedReleases: refusedReleases([why, behind ? await node.why(behind.release) : why]),
         ...(mistake && { configMistake: mistake }),
@@ -252,14 +255,24 @@ function namesOf({ gossip }: ControlDeps): ReadonlyMap<string, string> {
 /** A member reports at least every ten minutes. */
 const reportAgeMaxMs = 15 * MINUTE
 
-function isSwitchPlanned({ gossip, pool }: ControlDeps, { rollout }: StatusView): boolean {
-  return (gossip.names?.list() ?? []).some(
-    ({ key, ageMs, report }) =>
-      rollout !== null &&
-      report.faults?.plannedSwitch?.release === rollout.release &&
-      ageMs < reportAgeMaxMs &&
-      pool.memberOf(key) !== null
+/** What the reports of the other members add to this node's view of the rollout. */
+function rolloutFields(
+  { rolloutView: view, pace }: Node,
+  { gossip, pool, authority: { trustState } }: ControlDeps,
+  status: Omit<NodeStatus, 'slot'>,
+  own: StatusReport
+): Pick<NodeStatus, 'isSwitchPlanned' | 'outlook'> {
+  const { rollout } = status
+  if (rollout === null) return {}
+  const members = (gossip.names?.list() ?? []).filter(
+    ({ key, ageMs }) => ageMs < reportAgeMaxMs && pool.memberOf(key) !== null
   )
+  const planned = members.some(
+    ({ report }) => report.faults?.plannedSwitch?.release === rollout.release
+  ) && { isSwitchPlanned: true as const }
+  const sources = { trustState, view, members, report: { ...own, pace } }
+  const outlook = ownOutlook({ ...status, ...planned }, sources)
+  return { ...planned, ...(outlook && { outlook }) }
 }
 
 function withNames(view: WhyView, deps: ControlDeps): WhyView {

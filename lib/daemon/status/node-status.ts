@@ -1,7 +1,7 @@
 import type { MirrorView } from '../../net/feed/mirror/mirror-set.ts'
 import type { TcpPeerFailure } from '../../net/gossip/tcp/tcp-dialler.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
-import type { Problem } from '../../core/problems/types.ts'
+import type { Outlook, Problem } from '../../core/problems/types.ts'
 import type { StatusView } from '../node/views/views.ts'
 import type { Measurements } from '../../core/records/measurement.ts'
 import type { BehindView } from './newer-release.ts'
@@ -15,6 +15,8 @@ import type { NoPeersCause } from '../../net/gossip/discovery/no-peers.ts'
 export interface NodeStatus extends StatusView {
   /** This node's current problems, worst first. Older daemons omit it. */
   readonly problems?: readonly Problem[]
+  /** Whether the rollout goes on by itself. Absent once it has ended, and for older daemons. */
+  readonly outlook?: Outlook
   /** The releases that this status mentions, and that `ota-node apply` would refuse. Older daemons omit it. */
   readonly refusedReleases?: readonly string[]
   /** Set while another member's hook holds the release of `rollout` for a planned switch. */

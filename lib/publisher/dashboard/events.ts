@@ -1,4 +1,4 @@
-import type { Problem } from '../../core/problems/types.ts'
+import type { Outlook, Problem } from '../../core/problems/types.ts'
 import type { FleetSnapshot } from '../fleet/types.ts'
 
 /** The body of a webhook request. */
@@ -14,6 +14,8 @@ export type FleetEvent = {
   readonly release?: string
   readonly label?: string
   readonly summary?: string
+  /** Of the event's rollout. For the events of problems, of any rollout that is not complete. */
+  readonly outlook?: Outlook
   readonly expiresMs?: number
   /** The worst of the fleet's current problems. Absent if there are none. */
   readonly problems?: readonly Problem[]
@@ -33,7 +35,8 @@ export function currentEvents(fleet: FleetSnapshot, before: FleetSnapshot): read
     .filter(({ release, state }) => watched.has(release) && reportedStates.has(state))
     .map(({ release, label, channel, state: event, resume }): FleetEvent => {
       const text = `${name}: release ${label} in channel ${channel}: ${event}`
-      const summary = fleet.rollouts.find((rollout) => rollout.release === release)?.summary ?? text
+      const { summary = text, outlook } =
+        fleet.rollouts.find((one) => one.release === release) ?? {}
       const id = `${event}/${release}/${resume}`
       return {
         id,
@@ -45,6 +48,7 @@ export function currentEvents(fleet: FleetSnapshot, before: FleetSnapshot): read
         release,
         label,
         summary,
+        ...(outlook && { outlook }),
         ...listed(fleet.problems)
       }
     })

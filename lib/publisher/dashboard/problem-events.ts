@@ -74,5 +74,8 @@ export function isUnheard({ problems }: FleetSnapshot): boolean {
 function eventOf(fleet: FleetSnapshot, event: string, text: string): FleetEvent {
   const { atMs, network, name, problems } = fleet
   const id = `${event}/${network}/${Math.floor(atMs)}`
-  return { id, event, atMs, network, text: `${name ?? network}: ${text}`, ...listed(problems) }
+  const outlooks = fleet.rollouts.flatMap((rollout) => rollout.outlook ?? [])
+  const outlook = outlooks.find(({ needsPerson }) => needsPerson) ?? outlooks[0]
+  const fields = { ...(outlook && { outlook }), ...listed(problems) }
+  return { id, event, atMs, network, text: `${name ?? network}: ${text}`, ...fields }
 }

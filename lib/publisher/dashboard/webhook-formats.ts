@@ -1,5 +1,6 @@
 /** Request bodies for each kind of webhook receiver, and how to recognise the kind. */
 import { serviceName } from '../../core/problems/name-nodes.ts'
+import type { Outlook } from '../../core/problems/types.ts'
 import { distinctProblems } from './page/wording.ts'
 import type { FleetEvent } from './events.ts'
 
@@ -93,13 +94,22 @@ function teamsMessage(event: FleetEvent): object {
 
 /** The event as one line, so that a label or a node's name cannot start a heading or list. */
 function chatText(
-  { text, summary = text, problems = [] }: FleetEvent,
+  { text, summary = text, problems = [], outlook, release }: FleetEvent,
   escape: (char: string) => string
 ): string {
-  const rest = summary === text ? [] : [plainText(summary)]
-  const line = [plainText(text), ...describeProblems(distinctProblems(problems)), ...rest].join(
-    '. '
-  )
+  const distinct = distinctProblems(problems)
+  const told = describeProblems(distinct)
+  const shown = distinct.slice(0, problemsInChatMax)
+  const critical = shown.filter(({ severity }) => severity === 'critical').length
+  const isExplained =
+    outlook?.cause === 'lost' ||
+    (outlook?.cause === 'failed' &&
+      shown.some((one) => one.kind === 'failed' && one.release === release))
+  const line = [
+    plainText(text),
+    ...told.toSpliced(critical, 0, ...(outlook ? [describeOutlook(outlook)] : [])),
+    ...(summary === text || isExplained ? [] : [plainText(summary)])
+  ].join('. ')
   let escaped = ''
   for (const char of line) {
     const next = escaped + escape(char)
@@ -115,6 +125,10 @@ function plainText(text: string): string {
   return text
     .replaceAll(/[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]+/gu, ' ')
     .replaceAll(/@|:(?=\/\/)|www(?=\d*\.)|\{(?=\{)|<(?=\/?at>)/gi, '$&\u200b')
+}
+
+function describeOutlook({ text, remedies: [first] }: Outlook): string {
+  return plainText(text) + (first ? `; ${plainText(first.purpose)}: ${first.command}` : '')
 }
 
 /** Commands stay as they are, so that they can be copied. No part of them comes from a node. */

@@ -1,12 +1,14 @@
 /** Says which evidence a rollout is waiting for, from what its nodes report about their pace. */
+import { evictOldest } from '../../core/base/collections.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { AwaitedEvidence, AwaitedKind, RisePace } from '../../core/records/node-pace.ts'
 import { describeRisePace } from '../estimate/fleet-pace.ts'
-import { lacksApp } from './rollout-state.ts'
+import { lacksApp, type ObservedRollout } from './rollout-state.ts'
 import type { NodeRow } from './types.ts'
 
 const namedMax = 3
+const countsMax = 4_096
 
 const count = (value: number): string => value.toLocaleString('en-US')
 
@@ -36,6 +38,29 @@ function describe(awaits: AwaitedEvidence): string {
   return Object.hasOwn(texts, awaits.kind) ? texts[awaits.kind as AwaitedKind](awaits) : ''
 }
 
+const recountedText = ' (counted anew, without those of its warm-up or of an earlier attempt)'
+
+/** Notices that a node has dropped requests that it had counted, so that its progress runs backwards. */
+export class RequestCounts {
+  /** By release and node. */
+  readonly #counts = new Map<string, { readonly requests: number; readonly hasDropped: boolean }>()
+
+  /** The keys of the nodes that have done so with this release. */
+  observe({ nodes, release }: Pick<ObservedRollout, 'nodes' | 'release'>): ReadonlySet<string> {
+    const recounted = new Set<string>()
+    for (const { key, release: running, pace } of nodes) {
+      if (running !== release || pace?.awaits?.kind !== 'requests') continue
+      const { requests } = pace.awaits
+      const last = this.#counts.get(`${release} ${key}`)
+      const hasDropped = last !== undefined && (last.hasDropped || requests < last.requests)
+      this.#counts.set(`${release} ${key}`, { requests, hasDropped })
+      if (hasDropped) recounted.add(key)
+    }
+    evictOldest(this.#counts, countsMax)
+    return recounted
+  }
+}
+
 export interface Awaited {
   /** For example `web-2: 640 of 1,000 requests`. It quotes names, so escape it for a terminal. */
   readonly text: string | null
@@ -47,7 +72,8 @@ export interface Awaited {
 export function findAwaited(
   nodes: readonly NodeRow[],
   release: string,
-  pending: ReadonlySet<string>
+  pending: ReadonlySet<string>,
+  recounted?: ReadonlySet<string>
 ): Awaited {
   const isAwaited = (node: NodeRow, { kind }: AwaitedEvidence): boolean =>
     kind === 'shadow'
@@ -60,7 +86,10 @@ export function findAwaited(
   const times = awaited.flatMap(({ node, awaits: { leftMs } }) =>
     leftMs === null ? [] : Math.max(SECOND, leftMs - node.ageMs)
   )
-  const parts = awaited.map(({ node, awaits }) => `${node.name}: ${describeNode(node, awaits)}`)
+  const parts = awaited.map(({ node, awaits }) => {
+    const isRecounted = awaits.kind === 'requests' && recounted?.has(node.key) === true
+    return `${node.name}: ${describeNode(node, awaits)}${isRecounted ? recountedText : ''}`
+  })
   const more = parts.length > namedMax ? [`${parts.length - namedMax} more`] : []
   return {
     text: parts.length === 0 ? null : [...parts.slice(0, namedMax), ...more].join('; '),

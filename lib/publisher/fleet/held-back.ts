@@ -2,7 +2,11 @@
 import { pluralize } from '../../core/base/format-text.ts'
 import { followerScale } from './followers.ts'
 import { asLastReported, sampleScale } from './rollout-state.ts'
-import type { NodeList, RolloutSummary } from './types.ts'
+import type { FleetSnapshot, NodeList, RolloutSummary } from './types.ts'
+
+export function heldBackByChannel(fleet: FleetSnapshot): Record<string, readonly string[]> {
+  return Object.fromEntries(fleet.rollouts.map((one) => [one.channel, heldBackLines(fleet, one)]))
+}
 
 /** One line for each requirement of the channel's newest release, or of the one in service. */
 export function heldBackLines(list: NodeList, rollout: RolloutSummary): readonly string[] {

@@ -38,7 +38,7 @@ import type { PublisherContext } from '../context.ts'
 import { readKnownNodes } from '../members/known-nodes.ts'
 import { ampleTraffic, noTraffic } from '../../core/rollout/plan/duration.ts'
 import { hasSucceeded } from '../../core/rollout/progress/small-plan-progress.ts'
-import { findAwaited, findStepFacts } from './awaited-evidence.ts'
+import { findAwaited, findStepFacts, RequestCounts } from './awaited-evidence.ts'
 import { rolloutPace } from '../estimate/fleet-pace.ts'
 import { NodePoller } from './node-poller.ts'
 import { combineChecks, combineRates } from './node-rows.ts'
@@ -51,7 +51,6 @@ import {
   countNotServing,
   rolloutState,
   sampleScale,
-  joinClauses,
   summarizeRollout,
   delayOf,
   isBlamed,
@@ -59,6 +58,8 @@ import {
   type ObservedRollout,
   type RolloutState
 } from './rollout-state.ts'
+import { observedOutlook } from './rollout-outlook.ts'
+import { joinClauses } from '../dashboard/page/wording.ts'
 import { StepTimes } from './step-times.ts'
 import { stageProgress } from './stage-progress.ts'
 import type { Comparison, NodeList, NodeRow, RolloutSummary } from './types.ts'
@@ -140,6 +141,7 @@ export class RolloutObserver {
   /** By release and node, the last row with rates. */
   readonly #measured = new Map<string, Map<string, NodeRow>>()
   readonly #unresolved = new Map<string, UnresolvedFindings>()
+  readonly #counts = new RequestCounts()
   #syncedMs = -Infinity
   readonly nodes: NodePoller
   readonly steps: StepTimes
@@ -284,8 +286,11 @@ export class RolloutObserver {
     const problems = listProblems({ channels: [channelFacts] })
     const isSpreading = state === 'completed' && !observed.isFirst && facts.widenTo === 0
     const followers = summarizeFollowers(list, { ...observed, channel }, isSpreading ? facts : null)
+    const known = { ...observed, problems, recounted: this.#counts.observe(observed) }
+    const outlook = observedOutlook(known, state, channelFacts)
     const progress = {
-      ...describeProgress({ ...observed, problems }, evaluated, state, this.#ratesOf(observed)),
+      ...describeProgress(known, evaluated, state, this.#ratesOf(observed)),
+      ...(outlook && { outlook }),
       ...(followers && { followers }),
       inService
     }
@@ -448,7 +453,7 @@ function describeProgress(
   // Older nodes show their traffic only by their results.
   const seenTraffic = isUnmeasured ? noTraffic : view.good > 0 ? ampleTraffic : null
   const { pending = new Set<string>() } = observed
-  const awaited = findAwaited(observed.nodes, release, pending)
+  const awaited = findAwaited(observed.nodes, release, pending, observed.recounted)
   const pace = rolloutPace(observed.nodes, rollout.policy)
   const isOpen = observed.outcome === null && awaited.text !== null
   const { troubled, rolledBack } = troubleWith(observed)

@@ -4,6 +4,7 @@ import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
 import { isTestedByPeers } from '../../core/problems/check-problem.ts'
 import { blamesTarget } from '../../core/problems/facts.ts'
 import { graceMs } from '../../core/problems/facts.ts'
+import { presentOutage } from '../../core/problems/outlook-facts.ts'
 import type { Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
@@ -51,6 +52,8 @@ export interface ObservedRollout {
     | undefined
   /** The keys of the canaries that have yet to report a result. */
   readonly pending?: ReadonlySet<string>
+  /** The keys of those that count their requests anew. */
+  readonly recounted?: ReadonlySet<string>
   /** The channel's nodes. */
   readonly nodes: readonly NodeRow[]
   /** How many nodes each one stands for; above 1 in a sample. */
@@ -74,12 +77,8 @@ export function troubleWith({ problems = [], release }: ObservedRollout) {
   }
 }
 
-/** An outage that is over stays listed as a warning about no single node. */
 function hasOutage({ problems = [], release }: ObservedRollout): boolean {
-  return problems.some(
-    ({ kind, severity, node, ...problem }) =>
-      kind === 'outage' && problem.release === release && (severity === 'critical' || node !== null)
-  )
+  return presentOutage({ problems, release }) !== undefined
 }
 
 /** A failure that may be an outage, or a fault of the machine, is not the release's. */
@@ -320,8 +319,11 @@ export function haltEvidence(view: RolloutView, shadows: ApprovalsView['shadows'
   const nodes = pluralize(view.canaries, 'canary', 'canaries') + baseline
   if (view.failures > 0) return `${pluralize(view.failures, 'failure')} in ${nodes}`
   if (shadows !== null && shadows.failed > 0) return pluralize(shadows.failed, 'failed shadow run')
+  if (view.obstacle?.kind === 'lost')
+    return `${view.obstacle.nodes.count} canaries stopped answering after they installed it`
   if (view.canaries > 0 && !view.small) return `worse metrics in ${nodes}`
-  return 'by the verdict of the fleet; its reports have not been received'
+  if (view.canaries > 1 && view.good === 0) return `no result from ${nodes}`
+  return 'its reports have not been received'
 }
 
 /** The verdict and its reasons. They quote nodes, so escape them for a terminal. */
@@ -384,10 +386,6 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   ]
 }
 
-export function joinClauses(all: readonly Clause[]): string {
-  return `${all.map(({ text }) => text).join('; ')}.`
-}
-
 function clauses(kind: Clause['kind'], ...texts: readonly (string | null)[]): readonly Clause[] {
   return texts.flatMap((text) => (text ? { kind, text } : []))
 }
@@ -406,7 +404,9 @@ function delayClauses(
   const cause =
     failure === null ? describeNodes('it cannot run on', blockingNodes(rollout)) : `it ${failure}`
   if (cause !== null) return [...clauses('note', cause), ...clauses('advice', remedy)]
-  const own = clauses(remedy !== null || hasResourceHold ? 'advice' : 'note', reasons.join('; '))
+  const hasCommands =
+    remedy !== null || hasResourceHold || rollout.view.obstacle?.kind === 'unpassed'
+  const own = clauses(hasCommands ? 'advice' : 'note', reasons.join('; '))
   if (own.length > 0 && (rollout.isSuspended === true || state === 'failing')) return own
   const held = state === 'hold' ? describeNodes('it waits for', heldNodes(rollout)) : null
   const members = awaitedMembers(rollout)

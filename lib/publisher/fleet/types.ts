@@ -2,7 +2,7 @@
  * The JSON of `ota-publish nodes` and the dashboard. Ids are z32 strings. The browser code shares
  * this file, so it imports only types.
  */
-import type { Problem } from '../../core/problems/types.ts'
+import type { Outlook, Problem } from '../../core/problems/types.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import type { RunningProcesses } from '../../core/records/running-processes.ts'
 import type { NodePace } from '../../core/records/node-pace.ts'
@@ -119,6 +119,8 @@ export type RolloutSummary = {
   readonly release: string
   readonly label: string
   readonly state: string
+  /** Whether it goes on by itself. Absent once it has completed or was aborted, and without a peer. */
+  readonly outlook?: Outlook
   /** `clauses` as one sentence. */
   readonly summary: string
   readonly clauses: readonly Clause[]
@@ -195,4 +197,6 @@ export type AdoptionPoint = readonly [atMs: number, running: number, nodes: numb
 export type DashboardData = FleetSnapshot & {
   /** By release. */
   readonly adoption: Readonly<Record<string, readonly AdoptionPoint[]>>
+  /** By channel, one line for each requirement that installations of the library lack. */
+  readonly heldBack?: Readonly<Record<string, readonly string[]>>
 }

@@ -2,7 +2,6 @@
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { OtaJson } from '../../../lib/core/records/ota-json/types.ts'
-import { endingAdvice } from '../../../lib/publisher/dashboard/page/wording.ts'
 import { reviewGroups } from '../../../lib/publisher/review/group-review.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import type { ClusterTerms } from '../../support/histories/hardships.ts'
@@ -129,5 +128,6 @@ test('a hook that is only busy is still a problem after its time limit', { timeo
   const { text, state, progress } = await read()
   t.ok(text.includes('has been busy for'))
   t.alike([state, progress.delay], ['hold', undefined])
-  t.is(endingAdvice('stalled', progress), null, 'an older node waits for a height in this way')
+  t.is(progress.outlook?.cause, 'busy')
+  t.absent(text.includes('abort'), 'an older node waits for a height in this way')
 })

@@ -4,7 +4,7 @@
  * signers, so they keep it.
  */
 import { remedy, type Remedy } from '../../../core/problems/remedy.ts'
-import type { Problem } from '../../../core/problems/types.ts'
+import type { Outlook, Problem } from '../../../core/problems/types.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import {
   readReleasedRemedy,
@@ -18,9 +18,21 @@ const withdrawals = new Set<Remedy['kind']>(['abort', 'rollback', 'go-forward'])
 
 /** The status with only such remedies as the node's operator can apply. */
 export function forOperator(status: NodeStatus): NodeStatus {
-  const { isPublic, problems } = status
+  const { isPublic, problems, outlook } = status
   if (isPublic !== true || problems === undefined) return status
-  return { ...status, problems: problems.map((problem) => withOwnRemedies(problem, status)) }
+  return {
+    ...status,
+    problems: problems.map((problem) => withOwnRemedies(problem, status)),
+    ...(outlook?.needsPerson && { outlook: withOwnCommands(outlook) })
+  }
+}
+
+/** An alternative must not take the place of a recommended command that only the signers can run. */
+function withOwnCommands(outlook: Outlook): Outlook {
+  const own = outlook.remedies.filter(({ audience }) => audience === 'operator')
+  if (own[0] === outlook.remedies[0]) return { ...outlook, remedies: own }
+  const purpose = 'that is up to those who publish it; to see the details'
+  return { ...outlook, remedies: [{ ...explain, purpose }] }
 }
 
 function withOwnRemedies(problem: Problem, { running, previous, wayBack }: NodeStatus): Problem {

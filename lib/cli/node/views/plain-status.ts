@@ -3,9 +3,10 @@ import { hasOnlyOneRelease } from '../../../core/cutover/only-release.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { ReleaseView, RolloutStatus } from '../../../daemon/node/views/views.ts'
 import { isStartingLate } from '../../../daemon/status/app-state.ts'
+import { awaitsPlannedSwitch } from '../../../daemon/status/planned-switch.ts'
 import { stateName } from '../../shared/success-text.ts'
 import { noPreviousText } from './alarms.ts'
-import { awaitsPlannedSwitch, holdText, statusRows } from './status.ts'
+import { holdText, statusRows } from './status.ts'
 
 const upgradeSteps: Readonly<Record<string, string>> = {
   admitted: 'downloading the next release',
@@ -26,6 +27,8 @@ const upgradeSteps: Readonly<Record<string, string>> = {
   back: 'rolling back',
   stuck: 'the rollback failed'
 }
+
+const toldCauses = new Set(['failed', 'lost', 'question', 'unpassed'])
 
 /** Keeps the second column in place while rows come and go. */
 const nameWidth = 10
@@ -58,8 +61,15 @@ export function formatPlainStatus(view: NodeStatus, nowMs: number): readonly str
   const quarantine = view.quarantine.filter(({ release }) =>
     [rollout?.release ?? release, running?.release ?? release, next?.release].includes(release)
   )
+  // These reasons would repeat the outlook, with its commands in another order.
+  const isTold = view.outlook?.needsPerson === true && toldCauses.has(view.outlook.cause)
+  const shown = {
+    ...view,
+    quarantine,
+    rollout: rollout && isTold ? { ...rollout, reasons: [] } : rollout
+  }
   let section = ''
-  const rows = statusRows({ ...view, quarantine }, nowMs).flatMap(([name, text]) => {
+  const rows = statusRows(shown, nowMs).flatMap(([name, text]) => {
     section = name || section
     const plain = replaced[name] ?? text
     return hidden.has(section) || plain === '' ? [] : [[name.padEnd(nameWidth), plain]]

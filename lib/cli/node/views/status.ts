@@ -18,7 +18,8 @@ import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/status/self-update-view.ts'
 import { probeFault, unreachableText } from '../../../core/records/node-faults.ts'
-import { problemRows } from '../../shared/problem-rows.ts'
+import { awaitsPlannedSwitch } from '../../../daemon/status/planned-switch.ts'
+import { leadingRows } from '../../shared/outlook-rows.ts'
 import { stateName, successText } from '../../shared/success-text.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'
 import { formatDownloadProgress } from './download-progress.ts'
@@ -38,7 +39,7 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
 export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   const network = view.name === null ? 'not known yet' : escapeText(view.name)
   const rows: Row[] = [
-    ...problemRows(view.problems ?? [], { hasNames: false }),
+    ...leadingRows(view.problems ?? [], [view], { hasNames: false }),
     ['network', `${network}  ${shortId(view.network)}`],
     ['running', formatRelease(view.running)],
     ['state', view.hold === null ? view.state : `${view.state}, ${holdText(view.hold)}`]
@@ -146,16 +147,6 @@ function isOvercome(
 function hookRows({ faults }: NodeStatus): Row[] {
   if (faults?.plannedSwitch) return [['', describePlannedSwitch(faults.plannedSwitch)]]
   return isBusy(faults?.waiting) ? [['', busyText]] : []
-}
-
-/** The rollout looks stalled while every member waits for its hook. */
-export function awaitsPlannedSwitch(view: NodeStatus): boolean {
-  const { rollout, faults, isSwitchPlanned, worst } = view
-  if (rollout === null || rollout.aborted || rollout.failed > 0 || worst === 'PAUSED') return false
-  const planned = faults?.plannedSwitch
-  const own = planned?.release === rollout.release ? planned.state : null
-  if (rollout.phase === 'stalled') return own !== null || isSwitchPlanned === true
-  return rollout.phase === 'filling' && (own === 'held' || own === 'due')
 }
 
 function rolloutRows(view: NodeStatus): Row[] {

@@ -2,6 +2,7 @@ import { OtaError } from '../../../core/base/errors.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { parseUrl } from '../../../core/base/url-login.ts'
+import { heldBackByChannel } from '../../../publisher/fleet/held-back.ts'
 import { recordAdoption } from '../../../publisher/dashboard/adoption.ts'
 import { currentEvents } from '../../../publisher/dashboard/events.ts'
 import { ProblemEvents } from '../../../publisher/dashboard/problem-events.ts'
@@ -61,7 +62,8 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
         }
         if (fleet.rollouts.some(({ state, failures }) => state === 'halted' || failures > 0))
           await recordFailures(publisher, authority.trustState, observer, observer.poll())
-        data = { ...fleet, adoption: recordAdoption(data.adoption, fleet) }
+        const adoption = recordAdoption(data.adoption, fleet)
+        data = { ...fleet, adoption, heldBack: heldBackByChannel(fleet) }
         await sleep(clock, SECOND, signal)
       }
       return { data: { url } }

@@ -1,6 +1,6 @@
 import { clauseLines, escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
 import {
-  endingAdvice,
+  shownClauses,
   shownProcessName,
   withoutQuarantineCode
 } from '../../../publisher/dashboard/page/wording.ts'
@@ -10,7 +10,7 @@ import type { FleetSnapshot, RolloutSummary } from '../../../publisher/fleet/typ
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { problemRows } from '../../shared/problem-rows.ts'
+import { leadingRows } from '../../shared/outlook-rows.ts'
 import { stateName } from '../../shared/success-text.ts'
 import { countLine, requirePeers, followerLines } from '../output/nodes.ts'
 import { timeLeftText } from '../output/plan.ts'
@@ -53,7 +53,10 @@ export function statusLines(fleet: FleetSnapshot): readonly string[] {
   if (rows.length === 0) rows.push(['in service', 'nothing; run: ota-publish release DIR'])
   rows.push(['nodes', memberLine(fleet)])
   const hasChannels = fleet.rollouts.length > 1
-  return formatTable([...problemRows(fleet.problems, { hasChannels, fleet }), ...rows])
+  return formatTable([
+    ...leadingRows(fleet.problems, fleet.rollouts, { hasChannels, fleet }),
+    ...rows
+  ])
 }
 
 /** A sample that has room for followers contains every member. */
@@ -86,7 +89,9 @@ function channelRows(
     `${nameOf(rollout)}  ${[stateName(shownState), ...trouble, ...progress].join(', ')}`
   ])
   const isSettled = state === 'completed' && inService?.release === rollout.release
-  const clauses = rollout.clauses.filter(({ kind }) => !isSettled || kind !== 'verdict')
+  const clauses = shownClauses(rollout, problems).filter(
+    ({ kind }) => !isSettled || kind !== 'verdict'
+  )
   for (const line of clauses.flatMap(({ text }) => clauseLines(withoutQuarantineCode(text))))
     rows.push(['', escapeText(line)])
   if (rollout.awaited !== undefined) rows.push(['', escapeText(rollout.awaited)])
@@ -98,14 +103,10 @@ function channelRows(
   )
   if (rollout.failures > 0 && !isListed && isShared)
     rows.push(['', "for a node's output, run: ota-publish why NODE"])
-  const advice = endingAdvice(shownState, rollout)
-  if (advice !== null && rollout.isBlamed !== true && problems.length === 0)
-    rows.push(['', 'to see what each node is doing, run: ota-publish nodes'])
-  if (advice !== null && !clauses.some(({ kind }) => kind === 'advice'))
-    rows.push(['', `${advice}: ota-publish abort ${rollout.release.slice(0, 8)}`])
   if (shownState === 'halted' && all.some((one) => one.member && one.release === rollout.release))
     rows.push(['', 'the next release goes first to the members that are left on this one'])
-  const { processes = [] } = rollout
+  // After a halt, the checks that have passed would only hide the one that failed.
+  const processes = state === 'halted' ? [] : (rollout.processes ?? [])
   for (const [index, one] of processes.entries())
     rows.push([
       index === 0 ? 'judged by' : '',

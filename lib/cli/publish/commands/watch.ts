@@ -16,13 +16,14 @@ import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
 import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine } from '../output/nodes.ts'
-import { ProblemPrinter } from '../output/problem-printer.ts'
+import { OutlookPrinter } from '../output/outlook-printer.ts'
 import type { RolloutObserver, ChannelStatus } from '../../../publisher/fleet/rollout-observer.ts'
 import {
   abortCommand,
   rolloutData,
   haltReason,
   rolloutLines,
+  withoutRepeats,
   freshnessData,
   freshnessLine,
   type HaltedRollout
@@ -84,7 +85,7 @@ class StatusPrinter {
   readonly #context: CommandContext
   readonly #home: PublisherHome
   readonly #changes = new ChangeFilter()
-  readonly #problems: ProblemPrinter
+  readonly #lead: OutlookPrinter
   #rows: string | null = null
   /** The status that a terminal shows in place. */
   #live: readonly string[] = []
@@ -94,7 +95,7 @@ class StatusPrinter {
   constructor(context: CommandContext, home: PublisherHome) {
     this.#context = context
     this.#home = home
-    this.#problems = new ProblemPrinter(context.out, () => home.authority.trustState)
+    this.#lead = new OutlookPrinter(context.out, () => home.authority.trustState)
   }
 
   noteOnce(text: string): void {
@@ -107,22 +108,19 @@ class StatusPrinter {
     const { out } = this.#context
     const beacons = observer.freshness()
     const trust = this.#home.authority.trustState.trust?.body ?? null
+    const problems = problemsOf(rows, trustFacts(this.#home.authority.trustState, list.atMs))
     const linesOf = (row: ChannelStatus): readonly string[] => rolloutLines(this.#context, row)
-    const lines = rows.map(linesOf)
-    const text = [list.peers > 0, ...lines.flat()].join('\n')
+    const lines = rows.map((row) => linesOf(out.options.json ? row : withoutRepeats(row, problems)))
+    const causes = rows.map(({ progress }) => progress.outlook?.cause)
+    const text = [list.peers > 0, ...causes, ...lines.flat()].join('\n')
     const next = rows
       .filter(isOpenHalt)
       .map((row) => out.completeHints(`next: ${abortCommand(row)}`))
-    const problems = problemsOf(rows, trustFacts(this.#home.authority.trustState, list.atMs))
-    const live = [
-      ...this.#problems.lines(problems, list),
-      ...lines.flat(),
-      ...next,
-      coverageLine(coverage)
-    ]
+    const lead = { problems, rollouts: rows.map(({ progress }) => progress), fleet: list }
+    const live = [...this.#lead.lines(lead), ...lines.flat(), ...next, coverageLine(coverage)]
     const isLive = !this.#context.flags.has('once') && out.status(live)
     if (isLive) this.#live = live
-    else this.#problems.print(problems, list)
+    else this.#lead.print(lead)
     if (!isLive && text !== this.#rows) {
       this.#rows = text
       let isNew = rows.length === 0

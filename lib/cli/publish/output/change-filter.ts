@@ -1,7 +1,7 @@
 import { withoutFigures } from '../../../core/base/format-text.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 import type { ChannelStatus } from '../../../publisher/fleet/rollout-observer.ts'
-import { joinClauses } from '../../../publisher/fleet/rollout-state.ts'
+import { joinClauses } from '../../../publisher/dashboard/page/wording.ts'
 
 /** Keeps a log from repeating a rollout's status when only countdowns, counters or the awaited nodes have changed. */
 export class ChangeFilter {

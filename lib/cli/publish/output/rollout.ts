@@ -1,6 +1,7 @@
 /** Formats rollout and beacon status for `watch`. */
 import { DAY } from '../../../core/base/units.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
+import type { Problem } from '../../../core/problems/types.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
@@ -8,7 +9,11 @@ import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import type { ChannelStatus, BeaconStatus } from '../../../publisher/fleet/rollout-observer.ts'
-import { withoutQuarantineCode } from '../../../publisher/dashboard/page/wording.ts'
+import {
+  joinClauses,
+  shownClauses,
+  withoutQuarantineCode
+} from '../../../publisher/dashboard/page/wording.ts'
 import { haltEvidence } from '../../../publisher/fleet/rollout-state.ts'
 import { successText } from '../../shared/success-text.ts'
 import { planSummary } from './plan.ts'
@@ -27,6 +32,7 @@ export function rolloutData(row: ChannelStatus) {
     running,
     state: row.state,
     summary: row.summary,
+    outlook: row.progress.outlook,
     delay: row.progress.delay,
     leftMs: row.progress.leftMs,
     awaited: row.progress.awaited,
@@ -90,6 +96,12 @@ export function abortCommand(row: HaltedRollout): string {
 /** Describes a halt, for use as an abort reason. */
 export function haltReason({ view, approvals }: HaltedRollout): string {
   return `halted: ${haltEvidence(view, approvals.shadows)}`
+}
+
+/** The rollout without what its outlook and these problems say above it. */
+export function withoutRepeats(row: ChannelStatus, problems: readonly Problem[]): ChannelStatus {
+  const clauses = shownClauses(row.progress, problems)
+  return { ...row, summary: joinClauses(clauses), progress: { ...row.progress, clauses } }
 }
 
 /** Formats a rollout as one line, plus lines for its verdict, votes, brakes and disputes. */

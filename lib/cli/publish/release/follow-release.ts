@@ -43,8 +43,8 @@ import { openKey, type Passphrases } from '../open-key.ts'
 import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine, followerLines } from '../output/nodes.ts'
 import { timeLeftText } from '../output/plan.ts'
-import { ProblemPrinter } from '../output/problem-printer.ts'
-import { rolloutData, rolloutLines } from '../output/rollout.ts'
+import { OutlookPrinter } from '../output/outlook-printer.ts'
+import { rolloutData, rolloutLines, withoutRepeats } from '../output/rollout.ts'
 import { expectsFailureReports, firstFailurePrinter } from './first-failure.ts'
 import { copyLines, fewestCopies, findCopies, type PlatformCopies } from './release-copies.ts'
 import { trustFacts } from '../../../core/problems/facts.ts'
@@ -205,7 +205,7 @@ async function followRollout(
     } while (progress.failedNodes.length === 0 && clock.steadyMs() < lastMs && !signal.aborted)
     await showFailure(progress.failedNodes, observer.nodes.read())
   }
-  progress.end()
+  progress.end(verdict?.result === 'halted')
   const isUnfinished = verdict === null || verdict.result === 'stalled'
   if (session.isSeeder && !progress.isCopied && isUnfinished) {
     out.warn(
@@ -316,7 +316,7 @@ class ReleaseProgress {
   readonly #observer: RolloutObserver
   readonly #failed = new Map<string, NodeRow>()
   readonly #changes = new ChangeFilter()
-  readonly #problems: ProblemPrinter
+  readonly #lead: OutlookPrinter
   #printed = ''
   #blocking: KnownRelease | null = null
   /** The status that a terminal shows in place. */
@@ -336,7 +336,7 @@ class ReleaseProgress {
     this.#release = release
     this.#origin = origin
     this.#observer = observer
-    this.#problems = new ProblemPrinter(context.out, () => session.authority.trustState)
+    this.#lead = new OutlookPrinter(context.out, () => session.authority.trustState)
   }
 
   async update(): Promise<RolloutVerdict | null> {
@@ -370,7 +370,7 @@ class ReleaseProgress {
       this.#printQueue(blocking)
       const problems = problemsOf(channels, trustFacts(authority.trustState, list.atMs))
       this.#printStatus(status, list, this.#ownLine(status, verdict, blocking), problems)
-      this.#printFailures(status)
+      this.#printFailures(status, problems)
     }
     await recordFailures(publisher, authority.trustState, this.#observer, [status])
     return verdict
@@ -406,8 +406,9 @@ class ReleaseProgress {
   }
 
   /** Leaves the last status on the terminal, below what was measured. */
-  end(): void {
-    for (const one of this.processes)
+  end(isHalted: boolean): void {
+    // After a halt, the checks that have passed would only hide the one that failed.
+    for (const one of isHalted ? [] : this.processes)
       this.#context.out.note(
         `  ${escapeText(shownProcessName(one, this.processes))} was judged by ${one.text}`
       )
@@ -454,12 +455,14 @@ class ReleaseProgress {
     // The first line holds counters that change with every report.
     const linesOf = (row: ChannelStatus): readonly string[] =>
       ownLine === null ? rolloutLines(this.#context, row).slice(1) : [`  ${ownLine}`]
-    const lines = linesOf(status)
-    const left = ownLine === null ? timeLeftText(status.progress) : null
+    const shown = withoutRepeats(status, problems)
+    const lines = linesOf(shown)
+    const lead = { problems, rollouts: ownLine === null ? [status.progress] : [], fleet: list }
+    const left = ownLine === null ? this.#timeLeft(status) : null
     const { awaited } = status.progress
     const evidence = ownLine !== null || awaited === undefined ? [] : [`  ${escapeText(awaited)}`]
     const live = [
-      ...this.#problems.lines(problems, list),
+      ...this.#lead.lines(lead),
       ...lines,
       ...evidence,
       ...this.#followers,
@@ -469,11 +472,16 @@ class ReleaseProgress {
       this.#live = live
       return
     }
-    this.#problems.print(problems, list)
+    this.#lead.print(lead)
     if (evidence.length > 0 && !out.options.json && this.#changes.isProgressDue(list.atMs))
       out.note(`${evidence.join('')}${left === null ? '' : `; ${left}`}`)
-    const text = [status.state, status.view.failures, ...lines].join()
-    const isNew = this.#changes.isNew(status, linesOf) || out.options.json
+    const text = [
+      status.state,
+      status.view.failures,
+      status.progress.outlook?.cause,
+      ...(out.options.json ? linesOf(status) : lines)
+    ].join()
+    const isNew = this.#changes.isNew(shown, linesOf) || out.options.json
     if (!isNew || text === this.#printed) return
     this.#printed = text
     // Between a first failure and the verdict, the problems tell each step.
@@ -483,7 +491,14 @@ class ReleaseProgress {
     out.result('rollout', rolloutData(status), isTold ? null : lines)
   }
 
-  #printFailures(status: ChannelStatus): void {
+  /** The estimate is that of the channel's rollout, which a queued release only follows. */
+  #timeLeft({ release, progress }: ChannelStatus): string | null {
+    const left = timeLeftText(progress)
+    if (left === null || equal(release.id, this.#release.id)) return left
+    return `${releaseName(release)}: ${left}; only then does ${releaseName(this.#release)} start`
+  }
+
+  #printFailures(status: ChannelStatus, problems: readonly Problem[]): void {
     const { out } = this.#context
     const id = toZ32(this.#release.id)
     const hasMembers = status.nodeRows.some(({ member }) => member)
@@ -498,8 +513,9 @@ class ReleaseProgress {
         continue
       }
       const { size } = this.#failed.set(key, row)
+      const isListed = problems.some((one) => one.kind === 'failed' && one.node?.key === key)
       const text =
-        size > FAILURES_SHOWN || status.progress.delay === 'outage'
+        size > FAILURES_SHOWN || isListed || status.progress.delay === 'outage'
           ? null
           : `  ${failureLead(row)} ${escapeText(name)}: ${escapeText(withoutQuarantineCode(reason === null ? detail : describeReason(reason)))}`
       out.result('node-failed', { key, name, detail, code }, text)

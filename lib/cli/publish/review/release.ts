@@ -36,6 +36,7 @@ import { formatTime } from '../../../host/system/date-time.ts'
 import { isInstalledPath } from '../../../publisher/pack/image-tree-paths.ts'
 import type { Output } from '../../shared/output.ts'
 import { downloadData, downloadLines } from '../output/pack.ts'
+import { releaseName } from '../../../publisher/release/select.ts'
 import { firstReleaseSentence, planSentence } from '../output/plan.ts'
 import { continuityWarnings, nameOf, orderWarnings } from './succession.ts'
 import { sourceLines } from './source.ts'
@@ -138,7 +139,7 @@ function downloadRows(out: Output, { last }: ReleaseReview, own: ArtifactReview)
 }
 
 function planRows(review: ReleaseReview): readonly Row[] {
-  const { release, previous, last, artifacts, followers, groups } = review
+  const { release, previous, last, artifacts, followers, groups, awaited } = review
   const { policy } = release
   const otaJsons = artifacts.flatMap(({ otaJson }) => otaJson ?? [])
   const { preset, custom } = reviewPlan(policy, otaJsons[0] ?? null)
@@ -149,6 +150,9 @@ function planRows(review: ReleaseReview): readonly Row[] {
     : planSentence(policy, artifacts[0]?.pace, review.network)
   return [
     main('plan', `${preset}${custom.length > 0 ? ', modified' : ''}: ${sentence}`),
+    ...(awaited
+      ? [main('', `counted from the end of the rollout of ${releaseName(awaited)}`)]
+      : []),
     ...(groups?.isBlocked ? [main('', 'counted from when enough members are available')] : []),
     ...(artifacts[0]?.delays ?? []).map((line) => main('', escapeText(line))),
     ...changes.map((change) => detail('', changeText(formatPolicyChange(change)))),

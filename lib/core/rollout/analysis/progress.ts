@@ -62,6 +62,8 @@ export function awaitedEvidence(
   // It would have passed by now if nothing looked worse.
   if (next.leftMs <= 0) return untimed('doubt')
   const needed = hasPass || (requests < counted && next.needed <= counted) ? 0 : next.needed
-  const kind: AwaitedKind = requests < needed ? 'requests' : looksWorse ? 'warm-up' : 'time'
+  // The requests of a warm-up that looks worse are dropped at its end, so they are no progress.
+  const isCounting = requests < needed && !(looksWorse && warmedUpMs === null)
+  const kind: AwaitedKind = isCounting ? 'requests' : looksWorse ? 'warm-up' : 'time'
   return { kind, requests, needed, leftMs: Math.round(next.leftMs) }
 }

@@ -19,7 +19,8 @@ import { awaitsSigners, holdRemedy } from '../stages/open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { hasFailedShadows } from '../stages/shadow-phase.ts'
 import { exposureReasons } from '../progress/exposure.ts'
-import { resourceReasons } from '../progress/resource-hold.ts'
+import { findObstacle } from './obstacle.ts'
+import { resourceHolders } from '../progress/resource-hold.ts'
 import { intermittentRemedy } from '../stages/intermittent-plan.ts'
 
 /** Summarizes the live or most recent rollout for `status` and `watch`. */
@@ -76,7 +77,13 @@ export function buildRolloutView(
 
 type Explanation = Pick<
   RolloutView,
-  'reasons' | 'remedy' | 'hasResourceHold' | 'needsSigners' | 'awaited' | 'awaitedNodes'
+  | 'reasons'
+  | 'remedy'
+  | 'obstacle'
+  | 'hasResourceHold'
+  | 'needsSigners'
+  | 'awaited'
+  | 'awaitedNodes'
 >
 
 /** Why the rollout does not advance, and what ends that. */
@@ -92,12 +99,14 @@ function explanation(context: RolloutContext, run: Run, stall: string | null): E
   const own = [...causes, ...added]
   const reasons = stall === null ? own : [...new Set([stall, ...own])]
   const awaited = findAwaited(context, run)
+  const obstacle = findObstacle(context, run, isBlocked || remedy !== null)
+  const { progress, holdsOnResourceUse } = rulesOf(context)
+  const quotesHold = progress === 'by-node' || holdsOnResourceUse
   return {
     reasons,
     ...(remedy !== null && { remedy }),
-    ...(resourceReasons(context).some((hold) => reasons.includes(hold)) && {
-      hasResourceHold: true
-    }),
+    ...(obstacle !== null && { obstacle }),
+    ...(quotesHold && resourceHolders(context).length > 0 && { hasResourceHold: true }),
     ...(isBlocked && { needsSigners: true }),
     awaited: awaitedText(awaited),
     ...(awaited !== null && typeof awaited !== 'string' && { awaitedNodes: awaited })

@@ -6,7 +6,7 @@ import { fromHex } from '../../base/bytes.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import type { SmallPlanProgress } from '../progress/small-plan-progress.ts'
 import { acceptanceMs, failedCanaries, unacceptedFailures } from '../state/accepted-failures.ts'
-import type { ReleaseFacts } from '../state/release-facts.ts'
+import type { WaysOut } from '../state/decision.ts'
 
 /**
  * Whether failures hold the rollout until the signers act, or did so until they acted. In a plan that
@@ -48,46 +48,51 @@ export function holdRemedy(
   stage: number,
   queue: SmallPlanProgress | null = null
 ): string {
-  const { input, facts } = context
-  const failed = unacceptedFailures(input, facts).map(({ key }) => toShortZ32(key))
-  const exclude = resumeCommand(facts, failed.length === 1 ? failed : ['KEY'])
+  const { id, rollout } = context.facts
+  const { next, excluded, suspect } = waysOutOfHold(context, queue)
+  const name = toShortZ32(id)
+  const resume = (keys: readonly string[]): string =>
+    `ota-publish resume ${name}${keys.map((key) => ` --exclude ${key}`).join('')}`
+  const last = rollout.stagePlan.list.length
+  const target = last < 2 ? ' --all' : ` --to ${Math.min(last, Math.max(2, stage + 1))}`
+  const continuations = {
+    unpause: `to end the pause, run: ${resume([])}`,
+    widen: `to go on, run: ota-publish widen ${name}${rollout.rules.hasStages ? target : ''}`,
+    retry: `to try it again, run: ${resume(excluded)}`
+  }
   return [
-    `to stop it, run: ota-publish abort ${toShortZ32(facts.id)}`,
-    ...continuation(context, stage, queue),
-    ...(rulesOf(context).knowsMembers ? [] : [`if a report is false, run: ${exclude}`])
+    `to stop it, run: ota-publish abort ${name}`,
+    ...(next === null ? [] : [continuations[next]]),
+    ...(suspect === null ? [] : [`if a report is false, run: ${resume([...excluded, suspect])}`])
   ].join('; ')
+}
+
+export function waysOutOfHold(context: RolloutContext, queue: SmallPlanProgress | null): WaysOut {
+  const { input, facts } = context
+  const [only, ...others] = unacceptedFailures(input, facts)
+  const suspect = only !== undefined && others.length === 0 ? toShortZ32(only.key) : 'KEY'
+  return {
+    next: continuation(context, queue),
+    // A resume replaces the exclusions of the previous one, so they are repeated.
+    excluded: [...facts.rollout.excluded].map((hex) => toShortZ32(fromHex(hex))),
+    suspect: rulesOf(context).knowsMembers ? null : suspect
+  }
 }
 
 /** A `widen` starts no node that has failed or withdrawn, and none that its operator holds back. */
 function continuation(
   { input, facts }: RolloutContext,
-  stage: number,
   queue: SmallPlanProgress | null
-): readonly string[] {
-  const name = toShortZ32(facts.id)
-  if (facts.paused) return [`to end the pause, run: ota-publish resume ${name}`]
-  if (queue === null || canAdvance(queue)) {
-    const { stagePlan, rules } = facts.rollout
-    const last = stagePlan.list.length
-    const target = last < 2 ? ' --all' : ` --to ${Math.min(last, Math.max(2, stage + 1))}`
-    return [`to go on, run: ota-publish widen ${name}${rules.hasStages ? target : ''}`]
-  }
+): WaysOut['next'] {
+  if (facts.paused) return 'unpause'
+  if (queue === null || canAdvance(queue)) return 'widen'
   const members = input.pool.members(input.nowMs)
   const isHeldBack = ({ hex }: Reporter): boolean =>
     members.some((member) => member.hex === hex && member.heldBack)
-  return [...queue.failed, ...queue.retrying, ...queue.gone].every(isHeldBack)
-    ? []
-    : [`to try it again, run: ${resumeCommand(facts)}`]
+  return [...queue.failed, ...queue.retrying, ...queue.gone].every(isHeldBack) ? null : 'retry'
 }
 
 /** Whether another node could start, or the rollout could complete without the nodes that failed. */
 function canAdvance({ required, good, inFlight }: SmallPlanProgress): boolean {
   return required.length + good.length + inFlight.length > 0
-}
-
-/** A resume replaces the exclusions of the previous one, so they are repeated. */
-function resumeCommand(facts: ReleaseFacts, excluded: readonly string[] = []): string {
-  const earlier = [...facts.rollout.excluded].map((hex) => toShortZ32(fromHex(hex)))
-  const flags = [...earlier, ...excluded].map((key) => ` --exclude ${key}`).join('')
-  return `ota-publish resume ${toShortZ32(facts.id)}${flags}`
 }

@@ -6,7 +6,7 @@ import type { Ground } from '../../grounds/grounds.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { Phase, RolloutMemory } from './memory.ts'
 import type { CheckOutcome } from './check-outcome.ts'
-import type { AwaitedNodes } from './node-names.ts'
+import type { AwaitedNodes, NamedNodes } from './node-names.ts'
 
 /** The node's next action. */
 export type RolloutAction =
@@ -89,6 +89,33 @@ export interface Condition extends Pick<CheckOutcome, 'kind' | 'fault'> {
 /** The evaluated conditions, by id. */
 export type ConditionResults = Partial<Record<ConditionId, Omit<Condition, 'id'>>>
 
+/** How the signers can end a hold that failures have caused in an open network. */
+export interface WaysOut {
+  /** What lets the rollout go on: the end of a pause, a `widen`, or a `resume` for another attempt. */
+  readonly next: 'unpause' | 'widen' | 'retry' | null
+  /** The short keys that a `resume` must exclude again. */
+  readonly excluded: readonly string[]
+  /** The short key to exclude if a report is false, or `KEY`. Null if only members report. */
+  readonly suspect: string | null
+}
+
+/**
+ * What keeps a rollout from advancing:
+ *
+ * - `pause`, `trust`: the signers have paused it, or the trust has expired.
+ * - `condition`: a brake, its start time, or an approval by others than the signers.
+ * - `widen`: the plan asks the signers before its next stage.
+ * - `failures`: they hold the rollout of an open network.
+ * - `finding`: these canaries keep the release, but do not pass it.
+ * - `unpassed`: as many members as the stage allows have started it, and none has passed.
+ * - `lost`: it halts because these canaries have vanished.
+ */
+export type Obstacle =
+  | { readonly kind: 'pause' | 'trust' | 'widen' }
+  | { readonly kind: 'condition'; readonly text: string }
+  | ({ readonly kind: 'failures' } & WaysOut)
+  | { readonly kind: 'finding' | 'unpassed' | 'lost'; readonly nodes: NamedNodes }
+
 /** Rollout progress as shown by `status` and `watch`. */
 export interface RolloutView {
   readonly release: Bytes | null
@@ -122,6 +149,7 @@ export interface RolloutView {
   readonly awaitedNodes?: AwaitedNodes
   /** The commands with which the signers end a hold. One of `reasons` has them too. */
   readonly remedy?: string
+  readonly obstacle?: Obstacle
   /** Set if one of `reasons` quotes a node's hold, with the commands that end it. */
   readonly hasResourceHold?: true
   /** Set while failures block an open network's rollout, which no time limit ends. */

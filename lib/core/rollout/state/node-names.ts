@@ -22,7 +22,7 @@ export function namedNodes({ self, network }: DecideInput, nodes: Nodes): NamedN
   return { names, count: nodes.length }
 }
 
-function listNodes({ names, count }: NamedNodes, max = listedMax): string {
+export function listNodes({ names, count }: NamedNodes, max = listedMax): string {
   const listed = names.slice(0, max)
   return `${listed.join(', ')}${count > listed.length ? ` and ${count - listed.length} more` : ''}`
 }

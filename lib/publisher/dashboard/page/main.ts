@@ -6,7 +6,7 @@ import { comparisonCard, rolloutCard, shownState, releasesCard, trustCard } from
 import { badge, el, placeholder, toneOf } from './elements.ts'
 import { formatAge, formatCount, formatSpan } from './format.ts'
 import { NodeTable } from './node-table.ts'
-import { problemsCard } from './problems.ts'
+import { leadingCards } from './problems.ts'
 import { distinctProblems } from './wording.ts'
 
 const intervalMs = 1_000
@@ -64,7 +64,7 @@ function App(): ComponentChild {
     el(
       'main',
       lostForMs === null ? '' : 'stale',
-      fleet && problemsCard(fleet),
+      fleet && leadingCards(fleet),
       warnings(state).map((text) => h('p', { class: 'banner warn', role: 'alert' }, text)),
       fleet && [
         h(Channels, { fleet, extraAgeMs: lostForMs ?? 0 }),
@@ -150,7 +150,7 @@ function Channels({ fleet, extraAgeMs }: ChannelsProps): ComponentChild {
   )
   return [
     tabs.length > 1 && h('nav', { class: 'buttons', 'aria-label': 'Channels' }, tabs),
-    rolloutCard(rollout, fleet.nodes),
+    rolloutCard(rollout, fleet),
     el('div', 'columns', adoptionCard(fleet, rollout), comparisonCard(fleet, rollout)),
     nodes
   ]

@@ -4,12 +4,13 @@ import type {
   Stage,
   Comparison,
   Rates,
+  DashboardData,
   FleetSnapshot,
   NodeRow
 } from '../../fleet/types.ts'
 import { badge, el, toneOf, card, placeholder, table } from './elements.ts'
 import { formatSpan, formatCount, formatDate } from './format.ts'
-import { endingAdvice, shownProcessName, withoutQuarantineCode } from './wording.ts'
+import { joinClauses, shownClauses, shownProcessName, withoutQuarantineCode } from './wording.ts'
 
 /** A release that is in trouble does not look as if it were rolling out normally. */
 export function shownState({ state, troubled = 0, delay }: RolloutSummary): string {
@@ -18,13 +19,14 @@ export function shownState({ state, troubled = 0, delay }: RolloutSummary): stri
 }
 
 /** The verdict, key figures and stages of a channel's current release. */
-export function rolloutCard(rollout: RolloutSummary, nodes: readonly NodeRow[]): ComponentChild {
-  const { channel, release, label, summary, stages } = rollout
+export function rolloutCard(rollout: RolloutSummary, fleet: DashboardData): ComponentChild {
+  const { channel, release, label, stages } = rollout
+  const summary = joinClauses(shownClauses(rollout, fleet.problems))
+  const heldBack =
+    Object.entries(fleet.heldBack ?? {}).find(([name]) => name === channel)?.[1] ?? []
   const state = shownState(rollout)
-  const share = stageShare(rollout, nodes)
+  const share = stageShare(rollout, fleet.nodes)
   const isKnown = state !== 'unknown'
-  const abort = el('code', '', `ota-publish abort ${release.slice(0, 8)}`)
-  const advice = endingAdvice(state, rollout)
   const heading = el(
     'div',
     '',
@@ -36,8 +38,6 @@ export function rolloutCard(rollout: RolloutSummary, nodes: readonly NodeRow[]):
     { class: `card rollout ${toneOf(state)}`, 'aria-label': 'Rollout' },
     el('header', '', heading, isKnown && figures(rollout)),
     h('p', { class: 'verdict', role: 'status' }, withoutQuarantineCode(summary)),
-    // oxlint-disable-next-line messages/no-matching -- It only begins the sentence with a capital.
-    advice !== null && el('p', 'muted', `${advice[0]?.toUpperCase()}${advice.slice(1)} `, abort),
     rollout.awaited !== undefined && el('p', 'muted', rollout.awaited),
     isKnown &&
       stages.length > 0 &&
@@ -46,7 +46,8 @@ export function rolloutCard(rollout: RolloutSummary, nodes: readonly NodeRow[]):
         'stages',
         stages.map((stage) => stageItem(stage, share))
       ),
-    isKnown && processList(rollout),
+    isKnown && state !== 'halted' && processList(rollout),
+    isKnown && heldBack.map((text) => el('p', 'muted held-back', `Held back: ${text}`)),
     isKnown && followerList(rollout)
   )
 }

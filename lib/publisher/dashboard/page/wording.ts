@@ -2,7 +2,7 @@
 import type { ProcessChecks } from '../../../core/records/process-checks.ts'
 import type { Remedy } from '../../../core/problems/remedy.ts'
 import type { Problem } from '../../../core/problems/types.ts'
-import type { NodeList, NodeRow, RolloutSummary } from '../../fleet/types.ts'
+import type { Clause, NodeList, NodeRow, RolloutSummary } from '../../fleet/types.ts'
 
 export type KnownNodes = Pick<NodeList, 'nodes' | 'sample'>
 
@@ -27,15 +27,28 @@ export function distinctProblems(problems: readonly Problem[]): readonly Problem
   return problems.filter(({ explainedBy }) => explainedBy === undefined)
 }
 
-/** How to end a rollout that does not advance. Only a release that has been blamed needs a fix. */
-export function endingAdvice(
-  state: string,
-  { isBlamed, awaitsHooks }: RolloutSummary
-): string | null {
-  if (!['halted', 'stalled', 'failing'].includes(state)) return null
-  // Older nodes do not say that a wait is for a block height, where an abort would stop the chain.
-  if (state === 'stalled' && awaitsHooks === true && isBlamed !== true) return null
-  return isBlamed === true ? 'publish a fix, or run' : 'to end this rollout, run'
+/**
+ * The clauses that add to what stands above them. The outlook has the commands, and the cause of a halt
+ * is told by the outlook or by a problem.
+ */
+export function shownClauses(
+  { clauses, outlook, state, label, release }: RolloutSummary,
+  problems: readonly Problem[]
+): readonly Clause[] {
+  if (outlook?.needsPerson !== true) return clauses
+  const isListed = distinctProblems(problems).some(
+    (one) => one.kind === 'failed' && one.release === release
+  )
+  const isTold = state === 'halted' && (isListed || outlook.cause === 'lost')
+  return clauses
+    .filter(({ kind }) => kind !== 'advice')
+    .map((one) =>
+      isTold && one.kind === 'verdict' ? { ...one, text: `${label} was halted` } : one
+    )
+}
+
+export function joinClauses(all: readonly Clause[]): string {
+  return `${all.map(({ text }) => text).join('; ')}.`
 }
 
 /** That code says only that the node will not try the release again. Scripts look for it in JSON. */

@@ -213,7 +213,8 @@ export class HintReader {
 
   async #runOnNode(hint: Hint, verb: string): Promise<void> {
     const world = this.#world
-    const server = hint.screen.node ?? this.#namedNode(hint)
+    const named = world.nodes.find(({ name }) => hint.line.includes(`to let ${name} install`))
+    const server = named ?? hint.screen.node ?? this.#namedNode(hint)
     if (server.node === null) return
     const [release, fromMs] = [server.app.pointer!.release, world.network.nowMs]
     let refusal: string | null = null

@@ -2,9 +2,10 @@
 import { formatPlainStatus } from '../../../../lib/cli/node/views/plain-status.ts'
 import { forOperator, withoutSignersAdvice } from '../../../../lib/cli/node/views/operator-hints.ts'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
-import { rolloutLines } from '../../../../lib/cli/publish/output/rollout.ts'
-import { problemLines } from '../../../../lib/cli/shared/problem-rows.ts'
+import { rolloutLines, withoutRepeats } from '../../../../lib/cli/publish/output/rollout.ts'
+import { leadingRows } from '../../../../lib/cli/shared/outlook-rows.ts'
 import type { CommandContext } from '../../../../lib/cli/shared/program.ts'
+import { formatTable } from '../../../../lib/core/base/format-text.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import {
   decodeStatusReport,
@@ -12,6 +13,7 @@ import {
   type StatusReport
 } from '../../../../lib/core/records/status-report.ts'
 import { toShortZ32 } from '../../../../lib/core/trust/z32.ts'
+import { ownOutlook } from '../../../../lib/daemon/status/own-outlook.ts'
 import { ownProblems, refusedReleases } from '../../../../lib/daemon/status/own-problems.ts'
 import { buildFleetReport } from '../../../../lib/daemon/status/publish-status.ts'
 import { withRouteAliases, withRouteNames } from '../../../../lib/net/gossip/status/route-names.ts'
@@ -75,11 +77,18 @@ export class Screens {
     const report = transmit(isPrivate ? withRouteAliases(sent, server.key!, String) : sent)
     this.#reports.set(server, { report, atMs: network.nowMs })
     const fleet = { trustState: authority.trustState, pool, nowMs: clock.wallMs() }
+    const known = { ...status, problems: ownProblems(status, own, fleet) }
+    const outlook = ownOutlook(known, {
+      trustState: fleet.trustState,
+      view: node.rolloutView,
+      report: sent,
+      members: this.statuses.filter(({ key }) => pool.memberOf(key) !== null)
+    })
     const view = forOperator({
-      ...status,
+      ...known,
+      ...(outlook && { outlook }),
       slot: null,
       refusedReleases: refusedReleases([why]),
-      problems: ownProblems(status, own, fleet),
       ...(!isPrivate && { isPublic: true })
     })
     const advise = (line: string): string => (isPrivate ? line : withoutSignersAdvice(line))
@@ -117,9 +126,9 @@ export class Screens {
     const [row] = rows
     const verdict = rolloutVerdict(row!.release, row, observer.outcomeOf(row!.release))
     const waiting = [
-      ...problemLines(problems, false, { fleet }),
+      ...formatTable(leadingRows(problems, [row!.progress], { fleet })),
       // Only `watch` shows the first of these lines.
-      ...rolloutLines(plainOutput, row!).toReversed(),
+      ...rolloutLines(plainOutput, withoutRepeats(row!, problems)).toReversed(),
       ...(row!.progress.awaited === undefined ? [] : [row!.progress.awaited]),
       ...(verdict === null ? [] : [verdict.message])
     ]

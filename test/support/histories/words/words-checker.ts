@@ -5,15 +5,16 @@
  * - `alarm`: nothing claims that users are affected while every request and job succeeds.
  * - `outage`: an outage that has hit both versions is called one, until the release is judged again.
  * - `doubt`: a release is not called fine while it does harm, or before the node that left it has passed it.
- * - `route`: the first line names a route that fails or is slow, with two figures. In a public network,
+ * - `route`: the first line, apart from the outlook, names a route that fails or is slow, with two figures. In a public network,
  *   only the node itself does.
  *
- * `hint-reader.ts` has the rule `hint`.
+ * `hint-reader.ts` has the rule `hint`, and `outlook-checker.ts` the rules for the outlook.
  */
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import type { Server } from '../server.ts'
 import { hintsOf } from './hint-reader.ts'
+import { withoutOutlook } from './outlook-checker.ts'
 import { NodeTruth } from './truth.ts'
 import { routeNames, type WordsApp } from './words-app.ts'
 import type { Screen, WordsWorld } from './types.ts'
@@ -190,7 +191,7 @@ export class WordsChecker {
     }
     const isEveryUp = world.machines.every(({ node, runs }) => node !== null && runs !== null)
     if (!hasOnlyRequests || !isEveryUp || !nodes.some(isDue)) return
-    const [first = ''] = screen.lines
+    const [first = ''] = withoutOutlook(screen)
     const isNamed = mayName ? routeNames.some((name) => first.includes(name)) : /route/.test(first)
     if (!isNamed || !first.includes('→')) world.fail('route', screen, `first line: ${first}`)
   }

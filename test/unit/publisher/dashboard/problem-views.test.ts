@@ -19,7 +19,8 @@ import { formatFleetMetrics } from '../../../../lib/publisher/dashboard/metrics.
 import { ProblemEvents } from '../../../../lib/publisher/dashboard/problem-events.ts'
 import { webhookBody } from '../../../../lib/publisher/dashboard/webhook-formats.ts'
 import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
-import { joinClauses, summarizeRollout } from '../../../../lib/publisher/fleet/rollout-state.ts'
+import { joinClauses } from '../../../../lib/publisher/dashboard/page/wording.ts'
+import { summarizeRollout } from '../../../../lib/publisher/fleet/rollout-state.ts'
 import type { ChannelStatus } from '../../../../lib/publisher/fleet/rollout-observer.ts'
 import {
   makeFleet,

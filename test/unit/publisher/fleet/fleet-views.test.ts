@@ -1,6 +1,8 @@
 import test from 'brittle'
 import { alloc, toHex } from '../../../../lib/core/base/bytes.ts'
 import { countLine, nodeTable } from '../../../../lib/cli/publish/output/nodes.ts'
+import { joinClauses } from '../../../../lib/publisher/dashboard/page/wording.ts'
+import { observedOutlook } from '../../../../lib/publisher/fleet/rollout-outlook.ts'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
 import { planSentence, timeLeftText } from '../../../../lib/cli/publish/output/plan.ts'
 import { openMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
@@ -8,7 +10,6 @@ import { buildNodeRows, combineRates } from '../../../../lib/publisher/fleet/nod
 import {
   countedNodes,
   rolloutState,
-  joinClauses,
   summarizeRollout,
   type ObservedRollout
 } from '../../../../lib/publisher/fleet/rollout-state.ts'
@@ -195,17 +196,25 @@ test('status names the command that ends a rollout once, whatever the words of i
   const abortsWith = (view: object, nodes = [makeRow('a')]): readonly string[] => {
     const fields = { isFirst: false, peers: 1, outcome: null, shadows: null, scale: 1, nodes }
     const rollout = { ...fields, release: 'two', label: 'v2', view: { ...emptyView, ...view } }
-    const rollouts = [{ ...fleet.rollouts[0]!, clauses: summarizeRollout(rollout, 'stalled') }]
+    const channel = { channel: 'stable', releases: [], rollout: null, inService: null, nodes }
+    const outlook = observedOutlook(rollout, 'stalled', channel)!
+    const rollouts = [
+      { ...fleet.rollouts[0]!, outlook, clauses: summarizeRollout(rollout, 'stalled') }
+    ]
     return statusLines({ ...fleet, rollouts }).flatMap(
       (line) => /abort two|END IT/.exec(line) ?? []
     )
   }
-  t.alike(abortsWith({ reasons: ['it is late'] }), ['abort two'])
-  t.alike(abortsWith({ reasons: ['it is late', 'END IT'], remedy: 'END IT' }), ['END IT'])
-  t.alike(abortsWith({ reasons: ['memory rose; END IT'], hasResourceHold: true }), ['END IT'])
   const failed = [makeRow('a', { state: 'failed', target: 'two' })]
-  t.alike(abortsWith({ reasons: ['it is late', 'END IT'], remedy: 'END IT' }, failed), ['END IT'])
-  t.alike(abortsWith({ reasons: ['END IT'], hasResourceHold: true }, failed), ['abort two'])
+  for (const nodes of [undefined, failed]) {
+    t.alike(abortsWith({ reasons: ['it is late'] }, nodes), ['abort two'])
+    t.alike(abortsWith({ reasons: ['it is late', 'END IT'], remedy: 'END IT' }, nodes), [
+      'abort two'
+    ])
+    t.alike(abortsWith({ reasons: ['memory rose; END IT'], hasResourceHold: true }, nodes), [
+      'abort two'
+    ])
+  }
 })
 
 test('a release that every node installed out of turn is complete', (t) => {

@@ -1,0 +1,69 @@
+/** What the outlook of a rollout is computed from. */
+import { listFirst } from '../base/format-text.ts'
+import type { NodePace } from '../records/node-pace.ts'
+import type { RolloutView } from '../rollout/state/decision.ts'
+import type { NodeFacts } from './facts.ts'
+import type { Problem } from './types.ts'
+
+export type OutlookNode = NodeFacts & { readonly pace?: NodePace | undefined }
+
+export interface OutlookFacts {
+  readonly channel: string
+  readonly release: string
+  readonly label: string
+  /** The rollout's state at a publisher, or its phase on a node. */
+  readonly state: string
+  readonly view: Pick<
+    RolloutView,
+    'obstacle' | 'awaitedNodes' | 'canaries' | 'good' | 'failures' | 'stage'
+  >
+  /** The stages of its plan; 0 if it goes node by node. */
+  readonly stages: number
+  /** The channel's nodes whose reports are current. */
+  readonly nodes: readonly OutlookNode[]
+  readonly problems: readonly Problem[]
+  /** The nodes' hooks hold it until a planned moment, such as a block height. */
+  readonly isPlanned: boolean
+  /** Another release has its number. */
+  readonly hasRival?: boolean
+  /** It converts the data one way, so that its nodes cannot go back. */
+  readonly isConversion?: boolean
+  /** Completes "waits for", if too many members are unavailable for another one to stop its app. */
+  readonly awaitedMembers?: string | null
+}
+
+export const namedMax = 3
+
+export function namesOf(nodes: readonly Pick<NodeFacts, 'name'>[]): string {
+  return listFirst(
+    nodes.map(({ name }) => name),
+    namedMax
+  )
+}
+
+/** The release's problems of these kinds, worst first. */
+export function problemsWith(
+  { problems, release }: OutlookFacts,
+  ...kinds: readonly Problem['kind'][]
+): readonly Problem[] {
+  return problems.filter((one) => one.release === release && kinds.includes(one.kind))
+}
+
+/** An outage that is over stays listed as a warning about no single node. */
+export function presentOutage(
+  facts: Pick<OutlookFacts, 'problems' | 'release'>
+): Problem | undefined {
+  return facts.problems.find(
+    ({ kind, release, severity, node }) =>
+      kind === 'outage' && release === facts.release && (severity === 'critical' || node !== null)
+  )
+}
+
+/** The nodes that lack the release, if no canary is under way and each of them `isHeld`. */
+export function heldBy(
+  { nodes, release, view }: OutlookFacts,
+  isHeld: (node: NodeFacts) => boolean
+): readonly NodeFacts[] {
+  const others = nodes.filter((node) => node.release !== release)
+  return view.canaries <= view.good + view.failures && others.every(isHeld) ? others : []
+}

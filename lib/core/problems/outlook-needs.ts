@@ -1,0 +1,216 @@
+/** The cases in which a rollout does not complete unless a person acts. The first that applies counts. */
+import { isBusy } from '../cutover/guard/wait-text.ts'
+import { listNodes } from '../rollout/state/node-names.ts'
+import { blamesTarget, graceMs, type NodeFacts } from './facts.ts'
+import {
+  heldBy,
+  namedMax,
+  namesOf,
+  presentOutage,
+  problemsWith,
+  type OutlookFacts
+} from './outlook-facts.ts'
+import { awaitedRise } from './outlook-waits.ts'
+import { nextWiden, remedy, type Remedy } from './remedy.ts'
+import type { NeedCause, Problem } from './types.ts'
+
+interface Need {
+  readonly cause: NeedCause
+  readonly text: string
+  /** The recommended one first. */
+  readonly remedies: readonly Remedy[]
+}
+
+export function findNeed(facts: OutlookFacts): Need | null {
+  const stop = sharedNumber(facts) ?? endedBadly(facts)
+  if (stop !== null || facts.state === 'pending-halt' || facts.state === 'unknown') return stop
+  const held = suspension(facts) ?? openFailures(facts) ?? finding(facts) ?? approval(facts)
+  if (held !== null || facts.isPlanned) return held
+  return (
+    blockedGroup(facts) ?? heldNodes(facts) ?? (facts.state === 'stalled' ? stall(facts) : null)
+  )
+}
+
+const showNodes = remedy('to see what each node is doing', { kind: 'nodes' })
+const abort = ({ release }: OutlookFacts): Remedy =>
+  remedy('to end this rollout', { kind: 'abort', release })
+const publish = ({ channel }: OutlookFacts, purpose = 'to publish a fix'): Remedy =>
+  remedy(purpose, { kind: 'release', channel })
+const widen = ({ release, view, stages }: OutlookFacts, purpose: string): Remedy =>
+  remedy(purpose, nextWiden(release, view.stage, stages))
+
+const inspections = new Set<Remedy['kind']>(['why', 'logs', 'node-why', 'node-logs', 'nodes'])
+
+/** The command that shows the evidence behind the first of these problems. */
+function inspect(problems: readonly Problem[]): Remedy {
+  const remedies = problems.flatMap((problem) => problem.remedies)
+  return remedies.find(({ kind }) => inspections.has(kind)) ?? showNodes
+}
+
+const inspectFailure = (facts: OutlookFacts): Remedy =>
+  inspect(problemsWith(facts, 'failed', 'regression', 'no-app'))
+
+function blamingNodes({ nodes, release }: OutlookFacts): readonly NodeFacts[] {
+  return nodes.filter((node) => node.target === release && blamesTarget(node))
+}
+
+/** A node may have gone off since its report, or withhold its status. */
+function failedText(facts: OutlookFacts): string {
+  const blaming = blamingNodes(facts)
+  return blaming.length > 0 ? `it failed on ${namesOf(blaming)}` : 'it did not pass on its canaries'
+}
+
+function sharedNumber(facts: OutlookFacts): Need | null {
+  if (facts.hasRival !== true) return null
+  const text = 'another release has its number, so nodes install neither'
+  return { cause: 'number', text, remedies: [publish(facts, 'to publish it again')] }
+}
+
+function endedBadly(facts: OutlookFacts): Need | null {
+  const { state, view, release, nodes } = facts
+  if (state === 'rejected') {
+    const remedies = [publish(facts, 'to publish another release')]
+    return { cause: 'rejected', text: "the nodes' operators have voted against it", remedies }
+  }
+  if (state === 'failed') {
+    const failed = nodes.filter((node) => node.state === 'failed')
+    const text = `it does not work on ${namesOf(failed) || 'any node'}`
+    return { cause: 'failed', text, remedies: [inspectFailure(facts), publish(facts)] }
+  }
+  if (state !== 'halted') return null
+  if (view.obstacle?.kind === 'lost') {
+    const text = `its canaries ${listNodes(view.obstacle.nodes, namedMax)} stopped answering after they installed it`
+    const again = remedy('if the release is not the cause', { kind: 'resume', release })
+    return { cause: 'lost', text, remedies: [showNodes, again, abort(facts)] }
+  }
+  const offered = problemsWith(facts, 'failed').flatMap(({ remedies }) => remedies)
+  const accept = offered.filter(({ kind }) => kind === 'widen')
+  const again = remedy('if an outage caused it', { kind: 'resume', release })
+  // The next release ends this rollout too. Until then, only an abort moves the nodes that still run it.
+  const isRunning = facts.isConversion !== true && nodes.some((node) => node.release === release)
+  const ends = isRunning ? [abort(facts), publish(facts)] : [publish(facts), abort(facts)]
+  const remedies = [...ends, inspectFailure(facts), ...accept, again]
+  return { cause: 'failed', text: failedText(facts), remedies }
+}
+
+function suspension({ view: { obstacle }, release }: OutlookFacts): Need | null {
+  if (obstacle?.kind === 'pause') {
+    const remedies = [remedy('to end the pause', { kind: 'resume', release })]
+    return { cause: 'paused', text: 'someone has paused its rollout', remedies }
+  }
+  if (obstacle?.kind !== 'trust') return null
+  const text = 'the list of those who may sign releases has expired'
+  return { cause: 'trust', text, remedies: [remedy('to renew it', { kind: 'renew-trust' })] }
+}
+
+/** In an open network anyone can forge a failure, so it stops nothing for good. */
+function openFailures(facts: OutlookFacts): Need | null {
+  const { view, release } = facts
+  if (view.obstacle?.kind !== 'failures') return null
+  const { next, excluded, suspect } = view.obstacle
+  const resume = (purpose: string, exclude: readonly string[]): Remedy =>
+    remedy(purpose, { kind: 'resume', release, ...(exclude.length > 0 && { exclude }) })
+  const stop = remedy('to stop it', { kind: 'abort', release })
+  const isBlamed = blamingNodes(facts).length > 0
+  const remedies = [
+    ...(isBlamed ? [stop, inspectFailure(facts)] : [inspectFailure(facts), stop]),
+    ...(next === 'widen' ? [widen(facts, 'to go on')] : []),
+    ...(next === 'retry' ? [resume('to try it again', excluded)] : []),
+    ...(suspect === null ? [] : [resume('if a report is false', [...excluded, suspect])])
+  ]
+  return { cause: 'failed', text: failedText(facts), remedies }
+}
+
+/** A node keeps the release, but does not pass it. Without such a problem, a check is only pending. */
+function finding(facts: OutlookFacts): Need | null {
+  if (facts.view.obstacle?.kind !== 'finding') return null
+  const problems = problemsWith(facts, 'canary', 'resources')
+  const [first] = problems
+  if (first === undefined) return null
+  const names = namesOf(problems.flatMap(({ kind, node }) => (kind === first.kind && node) || []))
+  const { remedies } = first
+  if (first.kind === 'canary') {
+    const text = `other members have been unavailable since the canary ${names} installed it`
+    return { cause: 'members', text, remedies }
+  }
+  const text = `it measures worse on ${names}, and only a person can tell whether that is intended`
+  return { cause: 'question', text, remedies }
+}
+
+function approval(facts: OutlookFacts): Need | null {
+  if (facts.view.obstacle?.kind !== 'widen') return null
+  const text = 'its rollout needs an approval before more nodes install it'
+  return { cause: 'approval', text, remedies: [widen(facts, 'to go on'), abort(facts)] }
+}
+
+/** A member that is away for a short time is probably restarting. */
+function blockedGroup({ nodes, problems, release }: OutlookFacts): Need | null {
+  for (const { key, name, target, faults: { waiting } = {} } of nodes) {
+    const problem = problems.find(({ kind, node }) => kind === 'waiting' && node?.key === key)
+    if (problem === undefined || waiting === undefined || target !== release) continue
+    const { remedies } = problem
+    if (waiting.cause === 'long-busy')
+      return { cause: 'busy', text: `${name} has long been too busy to stop its app`, remedies }
+    const isAway = waiting.members.some(({ state }) => state !== 'restarting' && state !== 'next')
+    const text = 'too many members are unavailable for another one to stop its app'
+    if (isAway && waiting.forMs >= graceMs) return { cause: 'members', text, remedies }
+  }
+  return null
+}
+
+function awaitsOperator({ state, reason }: NodeFacts): boolean {
+  const isAsked = state === 'waiting' && ['consent', 'space'].includes(reason?.code ?? '')
+  return isAsked || (state === 'held' && reason?.code !== 'age')
+}
+
+/** Once the release has passed somewhere, the rollout completes without such nodes. */
+function heldNodes(facts: OutlookFacts): Need | null {
+  const { view, nodes, release } = facts
+  const hasBegun = view.good > 0 || nodes.some((node) => node.release === release)
+  const held = hasBegun ? [] : heldBy(facts, awaitsOperator)
+  const [first] = held
+  if (first === undefined) return null
+  const purpose = `to see what ${first.name} waits for, on that server`
+  const look = first.kind === 'library' ? showNodes : remedy(purpose, { kind: 'node-why' })
+  const isHold = first.kind === 'daemon' && first.reason?.code === 'hold'
+  const unhold = remedy(`to let ${first.name} install it, on that server`, { kind: 'node-unhold' })
+  const text = `no node installs it until the operator of ${namesOf(held)} acts`
+  return { cause: 'operator', text, remedies: isHold ? [unhold, look] : [look] }
+}
+
+function stall(facts: OutlookFacts): Need {
+  const { view, nodes, release, problems } = facts
+  const stop = abort(facts)
+  const outage = presentOutage(facts)
+  if (outage !== undefined) {
+    const text = 'it has long been unable to pass, and an outage would look the same'
+    return { cause: 'outage', text, remedies: [inspect([outage]), stop] }
+  }
+  if (blamingNodes(facts).length > 0) {
+    const remedies = [stop, publish(facts), inspectFailure(facts)]
+    return { cause: 'failed', text: failedText(facts), remedies }
+  }
+  const goOn = widen(facts, 'to go on without a result')
+  if (view.obstacle?.kind === 'unpassed') {
+    const text = `the members ${listNodes(view.obstacle.nodes, namedMax)} have started it, and none has passed`
+    return { cause: 'unpassed', text, remedies: [showNodes, stop, goOn] }
+  }
+  const rise = awaitedRise(facts)
+  if (rise !== null) {
+    const text = `${rise.name} has not risen on the canary ${rise.node}`
+    return { cause: 'reading', text, remedies: [showNodes, stop, goOn] }
+  }
+  const waiting = nodes.filter((node) => node.target === release)
+  const unable = waiting.filter(({ state }) => state === 'failed' || state === 'waiting')
+  const own = problems.filter(({ node }) => unable.some(({ key }) => key === node?.key))
+  const look = own[0]?.remedies.slice(0, 1) ?? []
+  // Older nodes do not say that a wait is for a block height, where an abort would stop the chain.
+  const ends = waiting.some(({ faults }) => isBusy(faults?.waiting)) ? [] : [stop]
+  const isAwaited = view.canaries > view.good + view.failures
+  const text = isAwaited
+    ? 'a canary has given no result in time'
+    : unable.length > 0
+      ? `${namesOf(unable)} cannot install it`
+      : 'no further node can install it'
+  return { cause: 'stalled', text, remedies: [...look, showNodes, ...ends] }
+}

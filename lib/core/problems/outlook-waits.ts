@@ -1,0 +1,90 @@
+/** Says what a rollout that needs no person is waiting for. */
+import { isBusy } from '../cutover/guard/wait-text.ts'
+import { listNodes } from '../rollout/state/node-names.ts'
+import type { NodeFacts } from './facts.ts'
+import {
+  heldBy,
+  namedMax,
+  namesOf,
+  presentOutage,
+  problemsWith,
+  type OutlookFacts
+} from './outlook-facts.ts'
+import type { WaitCause } from './types.ts'
+
+interface Wait {
+  readonly cause: WaitCause
+  readonly text: string
+}
+
+const waitFor = (cause: WaitCause, what: string): Wait => ({ cause, text: `it waits for ${what}` })
+
+export function findWait(facts: OutlookFacts): Wait {
+  const { state, view, awaitedMembers } = facts
+  const { obstacle } = view
+  if (state === 'unknown') return waitFor('answer', 'a node to answer')
+  if (state === 'pending-halt') return waitFor('verdict', 'the nodes to agree to stop it')
+  if (obstacle?.kind === 'condition')
+    return { cause: 'condition', text: `it has to wait (${obstacle.text})` }
+  if (facts.isPlanned) return waitFor('planned', 'its planned switch, such as at a block height')
+  if (presentOutage(facts) !== undefined) return waitFor('outage', 'the outage to end')
+  const retry = findRetry(facts)
+  if (retry !== null) return retry
+  const rise = awaitedRise(facts)
+  if (rise !== null) return waitFor('reading', `${rise.name} to rise on the canary ${rise.node}`)
+  if (obstacle?.kind === 'unpassed' || obstacle?.kind === 'finding') {
+    const names = listNodes(obstacle.nodes, namedMax)
+    const some = obstacle.kind === 'unpassed' && obstacle.nodes.count > 1 ? 'one of ' : ''
+    return waitFor('unpassed', `${some}${names} to pass it, before more nodes install it`)
+  }
+  const isTesting = view.canaries > view.good + view.failures
+  if (awaitedMembers && !isTesting) return waitFor('members', awaitedMembers)
+  const [first] = heldBy(facts, (node) => describeOwnTime(node) !== undefined)
+  const ownTime = first && describeOwnTime(first)
+  if (ownTime !== undefined) return waitFor('time', ownTime)
+  return waitFor('nodes', describeNextStep(facts))
+}
+
+/** The first canary that waits for a reading such as a block height. */
+export function awaitedRise({ nodes, release }: OutlookFacts) {
+  for (const { name: node, release: running, pace } of nodes) {
+    const rises = running === release && pace?.awaits?.kind === 'metrics' && pace.timing?.rises
+    if (rises && rises.awaited > 0) return { name: `the metric ${rises.name}`, node }
+  }
+  return null
+}
+
+/** A node that has blamed the release makes no further attempt. */
+function findRetry(facts: OutlookFacts): Wait | null {
+  const nodes = problemsWith(facts, 'regression').flatMap(({ node }) => node ?? [])
+  if (nodes.length > 0) return waitFor('verdict', `the verdict of the canary ${namesOf(nodes)}`)
+  const { awaitedNodes } = facts.view
+  if (awaitedNodes?.action !== 'retry') return null
+  return waitFor('verdict', `the verdict of the canary ${listNodes(awaitedNodes, namedMax)}`)
+}
+
+/** What a node waits for that only it can time, if anything. */
+function describeOwnTime({ name, reason, faults }: NodeFacts): string | undefined {
+  if (isBusy(faults?.waiting)) return `${name} to finish its work`
+  if (reason?.code === 'window') return `the next maintenance window of ${name}`
+  if (reason?.code === 'age') return `the age that ${name} requires of a release`
+  return ['era', 'barrier'].includes(reason?.code ?? '') ? `${name} to be ready for it` : undefined
+}
+
+const steps = {
+  connect: 'connect',
+  upgrade: 'install it',
+  report: 'pass it',
+  retry: 'pass it',
+  recover: 'become able to run it'
+} as const
+
+function describeNextStep({ state, view, nodes }: OutlookFacts): string {
+  const { awaitedNodes, canaries } = view
+  if (awaitedNodes !== undefined)
+    return `${listNodes(awaitedNodes, namedMax)} to ${steps[awaitedNodes.action]}`
+  if (nodes.length === 0) return 'a node to connect'
+  if (state === 'installing') return 'the nodes to install it'
+  if (state === 'shadow') return 'a node to test it without traffic'
+  return canaries === 0 ? 'a canary to install it' : 'the results of its canaries'
+}

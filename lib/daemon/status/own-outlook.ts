@@ -1,0 +1,74 @@
+/** The outlook for `ota-node status`, from the node's own evidence and the reports of the other members. */
+import { releaseFacts } from '../../core/problems/facts.ts'
+import { listProblems } from '../../core/problems/list-problems.ts'
+import type { OutlookNode } from '../../core/problems/outlook-facts.ts'
+import { outlookOf, planFacts } from '../../core/problems/outlook.ts'
+import type { Outlook } from '../../core/problems/types.ts'
+import type { StatusReport } from '../../core/records/status-report.ts'
+import type { RolloutView } from '../../core/rollout/state/decision.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
+import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
+import { awaitsPlannedSwitch } from './planned-switch.ts'
+import { rolloutFacts } from './own-problems.ts'
+import type { NodeStatus } from './node-status.ts'
+
+interface Sources {
+  readonly trustState: TrustState
+  readonly view: RolloutView | undefined
+  readonly report: StatusReport
+  /** The recent reports of the members. */
+  readonly members: readonly KnownStatus[]
+}
+
+export function ownOutlook(
+  status: Omit<NodeStatus, 'slot'>,
+  { trustState, view, report, members }: Sources
+): Outlook | null {
+  const { channel, rollout, problems = [] } = status
+  if (rollout === null || view === undefined) return null
+  const others = members
+    .filter(({ key, report: other }) => toZ32(key) !== status.node && other.channel === channel)
+    .map(({ key, report: other }) => nodeFacts(toZ32(key), other.name || toShortZ32(key), other))
+  const facts = {
+    channel,
+    releases: releaseFacts(trustState, channel),
+    rollout: rolloutFacts(status),
+    inService: null,
+    nodes: others
+  }
+  const self = nodeFacts(status.node, 'this node', report)
+  const own = problems.map((one) => ({
+    ...one,
+    node: one.node && { key: self.key, name: self.name }
+  }))
+  return outlookOf({
+    ...planFacts(facts, rollout.release),
+    label: rollout.label || rollout.release.slice(0, 8),
+    state: rollout.aborted === true ? 'aborted' : rollout.phase,
+    view,
+    nodes: [self, ...others],
+    problems: [...own, ...listProblems({ channels: [facts] })],
+    isPlanned: awaitsPlannedSwitch(status),
+    hasRival: status.alarms.includes('EQUIVOCATION')
+  })
+}
+
+function nodeFacts(key: string, name: string, report: StatusReport): OutlookNode {
+  const { kind, state, reason, running, target, rates, rollout, faults = {}, pace } = report
+  return {
+    key,
+    name,
+    kind,
+    state,
+    reason,
+    faults,
+    pace,
+    ...(report.observation && { observation: report.observation }),
+    release: running && toZ32(running),
+    target: target && toZ32(target),
+    rates: rates && { ...rates, release: toZ32(rates.release) },
+    rollout: rollout && { release: toZ32(rollout.release) },
+    ...(report.sharesFailures === false && { withholdsFailures: true })
+  }
+}
