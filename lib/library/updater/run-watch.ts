@@ -74,8 +74,7 @@ export class RunWatch {
       void this.#checkWhileRunning()
     })
     // The last run was killed or failed, and this one may not live to start a check either.
-    if (state.streak !== undefined || isSuspect(state))
-      this.#schedule?.checkIfDue(state.current?.id ?? null, false)
+    if (state.streak !== undefined) this.#schedule?.checkIfDue(state.current?.id ?? null, false)
   }
 
   confirm(): void {
@@ -93,9 +92,7 @@ export class RunWatch {
     if (this.#run === null || this.#isStopping || this.#isClosed || this.#hasCrashed) return
     const { record, state } = this.#run
     const { io } = this.#deps
-    const matters = this.#isTrial
-      ? this.#schedule === null || isSuspect(state)
-      : (state.streak?.crashes ?? 0) > 0
+    const matters = (this.#isTrial && this.#schedule === null) || isSuspect(state)
     const onSignal = (): void => {
       record.mark('interrupted')
       this.#isStopping = true

@@ -175,7 +175,7 @@ export function afterRun(
   const state = { ...before, starts: 0 }
   const failure = current && ({ release: current.id, cause: 'crash' } as const)
   const isQuit = end === 'interrupted' || end === 'late'
-  if (isTrial && isQuit) return afterInterruption(state)
+  if (isTrial && isQuit) return afterInterruption(state, isDetached)
   // A detached program often exits before it gets to `confirm`.
   const isExcused = isDetached ? end !== 'crash' && end !== 'unconfirmed' : end === 'ok'
   if (isTrial && !isExcused) return { state, failure }
@@ -200,20 +200,22 @@ export function afterRun(
   return { state: { ...state, streak }, failure: hasFailed ? failure : null }
 }
 
-/** The trial goes on, unless the user or the machine has ended too many starts, as they would a hang. */
-function afterInterruption(before: UpdaterState): Judged {
+/**
+ * The trial goes on, unless the user or the machine has ended too many starts, as they would a hang.
+ * A detached program need not call `confirm`, so Ctrl-C may be its normal end.
+ */
+function afterInterruption(before: UpdaterState, isDetached: boolean): Judged {
   const { current, streak } = before
   if (current === null) return { state: before, failure: null }
   const interruptions = (current.interruptions ?? 0) + (streak?.isUnexplained === true ? 2 : 1)
   const state = { ...before, current: { ...current, interruptions }, starts: 0, streak: undefined }
-  const hasFailed = interruptions >= streakMax
+  const hasFailed = !isDetached && interruptions >= streakMax
   return { state, failure: hasFailed ? { release: current.id, cause: 'crash' } : null }
 }
 
 /** Whether the last runs may have crashed, so that the next one must tell a quit from a kill. */
-export function isSuspect(state: UpdaterState): boolean {
-  const wasInterrupted = isOnTrial(state) && state.current?.interruptions !== undefined
-  return wasInterrupted || (state.streak?.crashes ?? 0) > 0
+export function isSuspect({ streak }: UpdaterState): boolean {
+  return (streak?.crashes ?? 0) > 0
 }
 
 /** Whether so many runs have ended badly that the app may never get to look for a fix. */

@@ -34,7 +34,9 @@ export function watchStopSignals(listener: () => void, always: boolean): () => v
 
 /** Runs first and removes itself, since some handlers act only if there is no other. */
 const onSignal = Object.assign(
-  (signal: Signal): void => {
+  (signal: Signal, signalNumber?: number): void => {
+    // `process.emit('SIGINT')` only calls the app's own handlers.
+    if (signalNumber === undefined) return
     setListener(signal, false)
     for (const { listener } of Array.from(watchers)) listener()
     if (process.listenerCount(signal) === 0) process.kill(process.pid, signal)

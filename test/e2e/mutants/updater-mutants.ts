@@ -33,7 +33,7 @@ export const updaterMutants: Readonly<Record<string, Mutant>> = {
   },
   'updater-quit': {
     description: 'a quit is not heard after a run that has vanished',
-    edits: [[`${updater}/run-watch.js`, '(state.streak?.crashes ?? 0) > 0', 'false']],
+    edits: [[`${updater}/run-watch.js`, '|| isSuspect(state)', '']],
     search: 'quits'
   },
   'updater-retry': {

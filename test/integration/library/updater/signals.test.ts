@@ -11,16 +11,21 @@ import { socketTimeout } from '../../../support/library/subscription-helpers.ts'
 const confirm = 'await updater.confirm();'
 const idle = "console.log('ready'); setInterval(() => {}, 1_000)"
 const handler = (body: string): string => `process.on('SIGTERM', async () => { ${body} });`
+const emit = (args: string): string => `setTimeout(() => process.emit(${args}), 20)`
 
 /** The app's code, and the signal that it gets once it is ready. */
 type Run = readonly [code: string, signal?: NodeJS.Signals]
 
+/** The state of version 2. `detached` is a staged version of a detached program. */
+type Second = 'confirmed' | 'staged' | 'detached'
+
 /** Returns the major version and the end of each run, and whether a start has gone online. */
-async function play(t: TestContext, runtime: string, second: 'confirmed' | 'staged', runs: Run[]) {
+async function play(t: TestContext, runtime: string, second: Second, runs: Run[]) {
   const project = await bareProject(t, 'bare-process', 'bare-signals')
   const folder = join(project, 'updates')
-  installVersions(folder, second)
-  const options = JSON.stringify({ ...offlineOptions, folder, background: false })
+  installVersions(folder, second === 'confirmed' ? second : 'staged')
+  const background = second === 'detached' && second
+  const options = JSON.stringify({ ...offlineOptions, folder, background })
   const ends: string[] = []
   for (const [code, signal] of runs) {
     const source = `${runtime === bare ? "import process from 'bare-process'" : ''}
@@ -117,4 +122,19 @@ test('Bare: a handler from bare-signals gets its signal once', socketTimeout, as
     const signal = new Signal('SIGTERM').start()
     signal.on('signal', () => { signal.stop(); setTimeout(() => Bare.exit(7), 100) });`
   t.is((await play(t, bare, 'staged', [quit('SIGTERM', code), lastRun])).ends, '2:7 2:0')
+})
+
+test(
+  'a detached program that always runs until Ctrl-C keeps its version',
+  socketTimeout,
+  async (t) => {
+    const { ends } = await play(t, process.execPath, 'detached', times(7, quit('SIGINT')))
+    t.is(ends, Array.from({ length: 7 }, () => '2:SIGINT').join(' '))
+  }
+)
+
+test("`process.emit` of a signal only calls the app's handlers", socketTimeout, async (t) => {
+  const saves = handler('setTimeout(() => process.exit(0), 50)')
+  const runs: Run[] = [[emit("'SIGTERM', 'SIGTERM'")], [`${saves} ${emit("'SIGTERM'")}`]]
+  t.is((await play(t, process.execPath, 'staged', runs)).ends, '2:0 2:0')
 })
