@@ -1,5 +1,4 @@
 /** The names of the options of `subscribe`, so that an unknown one gets a warning. */
-import { OtaError } from '../../core/base/errors.ts'
 import { isAtLeast } from '../../core/base/parse.ts'
 import type { SubscribeOptions } from './subscribe-types.ts'
 
@@ -34,17 +33,19 @@ export const subscribeOptionNames: readonly string[] = Object.keys(names)
 
 /** Only a warning, because earlier versions ignored such options. */
 export function warnOfUnknownOptions(options: object, known: readonly string[]): void {
-  for (const name of Object.keys(options)) {
-    if (known.includes(name)) continue
-    process.emitWarning(`Upswell ignores the unknown option "${name}"`, {
-      code: 'UPSWELL_UNKNOWN_OPTION'
-    })
+  const code = 'UPSWELL_UNKNOWN_OPTION'
+  for (const [name, value] of Object.entries(options)) {
+    if (!known.includes(name))
+      process.emitWarning(`Upswell ignores the unknown option "${name}"`, { code })
+    else if (name === 'installer' && value !== undefined && installerVersion(value) === null)
+      process.emitWarning(
+        'Upswell ignores the option "installer", which is not a version such as "2.0.0"',
+        { code }
+      )
   }
 }
 
-/** Throws `USAGE` unless it is absent or a version. */
-export function checkInstaller(installer: unknown): void {
-  if (installer !== undefined && !(typeof installer === 'string' && isAtLeast(installer, '0'))) {
-    throw new OtaError('USAGE', 'the option "installer" must be a version such as "2.0.0"')
-  }
+/** The option `installer`, if it is a version. Before 0.33.0, a program could pass anything. */
+export function installerVersion(installer: unknown): string | null {
+  return typeof installer === 'string' && isAtLeast(installer, '0') ? installer : null
 }

@@ -11,20 +11,18 @@ import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import { isBare } from '../../host/system/packaged-host.ts'
 import { findIncompatibility, type Host } from './notices.ts'
-import { checkInstaller } from './option-names.ts'
+import { installerVersion } from './option-names.ts'
 import type { SubscriptionStateFile } from './state-file.ts'
 
 const downloadedMax = 8
 
-/** Throws `USAGE` for an invalid `installer`. */
 export function hostFacts(platform: string, installer: string | undefined): Host['facts'] {
-  checkInstaller(installer)
   const [os = '', arch = process.arch] = platform.includes('-')
     ? platform.split('-')
     : [process.platform]
   // Bare may claim a version of Node.
   const node = isBare() ? undefined : process.versions.node
-  return { platform: os, arch, node, daemon: VERSION, installer: installer ?? '' }
+  return { platform: os, arch, node, daemon: VERSION, installer: installerVersion(installer) ?? '' }
 }
 
 /** The texts are published, so they say nothing about this machine. */

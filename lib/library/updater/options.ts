@@ -1,10 +1,6 @@
 import { OtaError } from '../../core/base/errors.ts'
 import { isBare, isPlainNode } from '../../host/system/packaged-host.ts'
-import {
-  checkInstaller,
-  subscribeOptionNames,
-  warnOfUnknownOptions
-} from '../subscribe/option-names.ts'
+import { subscribeOptionNames, warnOfUnknownOptions } from '../subscribe/option-names.ts'
 import type { UpdateOptions, UpdaterOptions } from './types.ts'
 
 const optionTypes = {
@@ -42,7 +38,6 @@ export function checkOptions(options: UpdaterOptions | undefined): void {
     }
   }
   checkDurations(values)
-  checkInstaller(values['installer'])
   const { background = true } = values
   if (background === 'detached') checkDetached(values)
   else if (typeof background !== 'boolean') {

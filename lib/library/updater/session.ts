@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { equal, toHex } from '../../core/base/bytes.ts'
-import { isAtLeast } from '../../core/base/parse.ts'
 import type { Clock } from '../../core/base/ports.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { Resource } from '../../core/base/resource.ts'
@@ -24,6 +23,7 @@ import {
 import { EventStream } from '../subscribe/event-stream.ts'
 import { failureMessage } from '../subscribe/failure-notes.ts'
 import { findObstacle, isWithdrawn } from '../subscribe/lost-turn.ts'
+import { installerVersion } from '../subscribe/option-names.ts'
 import { restoreReceipts } from '../subscribe/report-receipts.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import { SubscriptionNode, type Reconciled } from '../subscribe/subscription-node.ts'
@@ -348,8 +348,8 @@ export class Session extends Resource implements OnlineSession {
 
 /** The installer has the version that it bundles, unless the launcher says otherwise. */
 function installerOf({ installer, version }: CheckOptions): Pick<CheckOptions, 'installer'> {
-  const label = version?.replace(/^v/i, '') ?? ''
-  return installer === undefined && isAtLeast(label, '0') ? { installer: label } : {}
+  const stated = installerVersion(installer) ?? installerVersion(version?.replace(/^v/i, ''))
+  return stated === null ? {} : { installer: stated }
 }
 
 /** Returns a failure if the app or the release's own command rejects it. Throws as `fetch`. */
