@@ -111,12 +111,15 @@ export function isOutdatedUnit(found: string, text: string): boolean {
   return stableLines(found) === stableLines(text)
 }
 
+/** Tells the generated order from one that the operator has added. */
+const persistComment = '# The disk of persist/'
+
 /** The generated lines that some version lacks or writes differently. */
 const versionLines = [
   /^Type=(?:exec|notify)$/,
   /^TimeoutStopSec=(?:60|3700)$/,
   /^(?:NotifyAccess=all|TimeoutStartSec=infinity|SuccessExitStatus=130 143)$/,
-  /^(?:ConditionPathExists=.*ota-node(?:\.js)?|RequiresMountsFor=.*|After=\S+\.mount)$/,
+  /^(?:ConditionPathExists=.*ota-node(?:\.js)?|RequiresMountsFor=.*)$/,
   /^(?:SyslogIdentifier=ota-node@\S+|ExecReload=.*USR2.*|Environment=OTA_NODE_LOG=journal)$/
 ]
 
@@ -126,7 +129,9 @@ function stableLines(unit: string): string {
   return unit
     .replaceAll(/^(#.*)\nAfter=(.*)\n/gm, (lines, comment: string, names: string) =>
       // oxlint-disable-next-line messages/no-matching -- It reads a unit file.
-      comment === orderComment && names.split(' ').every((name) => databaseUnits.includes(name))
+      (comment === persistComment && /^\S+\.mount$/.test(names)) ||
+      // oxlint-disable-next-line messages/no-matching -- It reads a unit file.
+      (comment === orderComment && names.split(' ').every((name) => databaseUnits.includes(name)))
         ? ''
         : lines
     )
@@ -171,7 +176,7 @@ function unitSection(unit: UnitOptions, role: string): string[] {
     ...orderLines(after),
     `RequiresMountsFor=${mounted.map(quotePath).join(' ')}`,
     // Only an order: without the disk, the node must run in order to report that and to wait for it.
-    ...(persistMount === null ? [] : [`After=${mountUnit(persistMount)}`]),
+    ...(persistMount === null ? [] : [persistComment, `After=${mountUnit(persistMount)}`]),
     // Removing the package leaves the unit.
     `ConditionPathExists=${program.at(-1)?.replaceAll('%', '%%')}`,
     'StartLimitIntervalSec=0',

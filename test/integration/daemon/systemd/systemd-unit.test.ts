@@ -166,10 +166,12 @@ test('the units pass systemd-analyze verify', async (t) => {
 
 test('the unit is ordered after the disk of persist/, and does not require it', (t) => {
   const { text } = serviceUnit({ ...demo, persistMount: '/mnt/my-disk/é 1' })
-  const order = 'After=mnt-my\\x2ddisk-\\xc3\\xa9\\x201.mount\n'
+  const order = '# The disk of persist/\nAfter=mnt-my\\x2ddisk-\\xc3\\xa9\\x201.mount\n'
   t.is(text, expected.replace('ConditionPathExists', `${order}$&`))
   t.ok(
     isOutdatedUnit(expected, text) && isOutdatedUnit(text, expected),
     'either can replace the other'
   )
+  const edited = expected.replace('ConditionPathExists', 'After=srv-data.mount\n$&')
+  t.absent(isOutdatedUnit(edited, expected), "an operator's own order is not overwritten")
 })
