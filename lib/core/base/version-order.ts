@@ -4,6 +4,8 @@ const dotted = /^v?(\d+(?:\.\d+)+)(.*)$/i
 const dated = /^(20\d\d-\d\d-\d\d)(.*)$/
 /** It begins with a year, as in `2026.1.3` and `20260103.2`, or with a year and a padded month, as in `26.04`. */
 const dottedDate = /^v?(?:20\d\d(?:\d\d){0,2}\.|\d\d\.0[1-9]\b)/i
+/** The year and month of a version such as `2026.1.3` or `26.04.1`, whose last number counts its fixes. */
+const calendarSeries = /^v?(20\d\d\.[1-9]\d?|\d\d\.0[1-9])\b(?!\.0\d)/i
 /** A build number or a date. Seven digits or more may otherwise be a commit hash. */
 const counted = /^v?(\d{1,6}|20\d\d[01]\d[0-3]\d)()$/i
 /** A pre-release as other conventions write it, such as `1.2rc1` or `1.2.0~beta`. */
@@ -58,14 +60,15 @@ export function areVersions(a: string, b: string): boolean {
 
 /**
  * Whether both are version numbers that agree up to their first number other than zero, as for npm's
- * `^`. A date, a build number or a commit hash promises no compatibility.
+ * `^`, or in their year and month. A date, a build number or a commit hash promises no compatibility.
  */
 export function isSameMajorVersion(a: string, b: string): boolean {
   const [first, second] = [a, b].map((label) => {
+    if (dottedDate.test(label)) return calendarSeries.exec(label)?.[1] ?? null
     const numbers = numbersOf(dotted.exec(label)?.[1] ?? '')
     // Only zeros, as in `0.0.0-f3a9c1e`, leave the version to the suffix.
     const length = numbers.findIndex((number) => number > 0) + 1
-    return length === 0 || dottedDate.test(label) ? null : numbers.slice(0, length).join('.')
+    return length === 0 ? null : numbers.slice(0, length).join('.')
   })
   return first !== null && first === second
 }

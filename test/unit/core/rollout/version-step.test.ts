@@ -36,6 +36,8 @@ test('a major version changes the first number other than zero, or has no number
   const dates = ['2026.01.03 2026.11.04', 'v2026.1 v2026.2', '20260103.1 20260103.2', '24.04 24.10']
   const hashes = ['0.0.0-abc1234 0.0.0-def5678', '0.0.0+abc1234 0.0.0+def5678']
   same.push('24.0.1 24.10.0', '1.2.3-abc1234 1.2.4-def5678')
+  same.push('2026.1.3 2026.1.4', 'v2026.11 2026.11.1', '24.04.1 24.04.2')
+  dates.push('2026.1.3 2026.2.0', '2026.11.03 2026.11.04', '2026.01.13 2026.01.14')
   for (const pair of [...same, ...major, ...unnumbered, ...dates, ...hashes]) {
     const [a = '', b = ''] = pair.split(' ')
     t.is(isSameMajorVersion(a, b), same.includes(pair), pair)
