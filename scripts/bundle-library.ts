@@ -13,7 +13,18 @@ const networkBundle = join(lib, 'library/network.bundle.js')
 /** Small packages in plain JavaScript. The others stay outside, and an app shares them with Upswell. */
 const included = new Set(['b4a', 'croner', 'ipaddr.js', 'p-limit', 'valibot', 'yocto-queue', 'z32'])
 
-const defineRequire = `const require = (name) => process.getBuiltinModule('node:module').createRequire(import.meta.url)(name)`
+const updaterBundle = join(lib, 'library/updater/bundle.js')
+
+/** `subscribe` also runs on Node 21 to 22.2, which lack `process.getBuiltinModule`. */
+function defineLoaders(outfile: string): string {
+  const nodeModule =
+    outfile === updaterBundle
+      ? `const nodeModule = { createRequire: (url) => process.getBuiltinModule('node:module').createRequire(url) }`
+      : `import nodeModule from 'node:module'`
+  return `${nodeModule}
+const require = (name) => nodeModule.createRequire(import.meta.url)(name)
+const loadBuiltin = (name) => process.getBuiltinModule?.(name) ?? require(name)`
+}
 
 /** By compiled module, the file that a bundle imports instead of containing it. */
 type Outside = Readonly<Record<string, string>>
@@ -37,7 +48,7 @@ function parts(outfile: string, outside: Outside): Plugin {
         contents:
           path === 'node:perf_hooks' && outfile !== networkBundle
             ? 'export const performance = { now: () => globalThis.performance.now() }'
-            : `module.exports = process.getBuiltinModule('${path}')`
+            : `module.exports = loadBuiltin('${path}')`
       }))
     }
   }
@@ -49,7 +60,7 @@ async function bundle(entry: string, file: string, outside: Outside): Promise<re
     entryPoints: [join(lib, entry)],
     outfile,
     format: 'esm',
-    banner: { js: defineRequire },
+    banner: { js: defineLoaders(outfile) },
     plugins: [parts(outfile, { ...errors, ...outside }), requiredPackages({ included })]
   })
 }
