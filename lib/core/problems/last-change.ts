@@ -31,6 +31,11 @@ export function isLongAfterSwitch(node: NodeFacts): boolean {
   return (switchAgeMs(node) ?? 0) - troubleAgeMs(node) > followsMs
 }
 
+/** Whether the trouble has outlasted a switch of versions, so that switching back would not end it. */
+export function failsOnBoth({ faults }: NodeFacts): boolean {
+  return faults?.diagnosis?.shared?.isOngoing === true || Boolean(faults?.outage?.release)
+}
+
 export interface SuspectedVariables {
   readonly changes: readonly ChangeFacts[]
   readonly isOnTrial: boolean
@@ -44,10 +49,11 @@ export function suspectedVariables(
   const troubleMs = troubleAgeMs(node)
   const tried = changesOnTrial(node.variables, changes)
   const applied = changes.filter((one) => hasChange(node.variables, one)).slice(-1)
+  const switchMs = failsOnBoth(node) ? null : switchAgeMs(node)
   const onTrial = tried.filter(({ ageMs }) => ageMs >= troubleMs)
   const inForce = applied.filter(
     ({ ageMs }) =>
-      ageMs >= troubleMs && ageMs < Math.min(troubleMs + followsMs, switchAgeMs(node) ?? Infinity)
+      ageMs >= troubleMs && ageMs < Math.min(troubleMs + followsMs, switchMs ?? Infinity)
   )
   const suspects = onTrial.length > 0 ? onTrial : inForce
   const lacksThem = ({ variables }: NodeFacts): boolean =>

@@ -6,6 +6,8 @@ import type { Period, RiseView } from './rise-details.ts'
 
 interface Seen extends Pick<RiseView, 'lastRise' | 'failed' | 'worked'> {
   readonly trail: FailureTrail
+  /** Since when the main process passes its probe; null while it does not. */
+  readonly servingSinceMs: number | null
   readonly faults: NodeFaults
   /** The analysis has found the app affected, but before the daemon started. */
   readonly isFindingStored: boolean
@@ -13,7 +15,7 @@ interface Seen extends Pick<RiseView, 'lastRise' | 'failed' | 'worked'> {
 
 /** `nowMs` is on the clock of the periods. */
 export function observe(seen: Seen, nowMs: number): Omit<Observation, 'runningMs'> {
-  const { trail, faults, lastRise, failed, worked, isFindingStored } = seen
+  const { trail, faults, lastRise, failed, worked, servingSinceMs, isFindingStored } = seen
   const { workingSinceMs, failingSinceMs } = trail
   const dated = (result: string, { firstMs, lastMs }: Period) => ({
     result,
@@ -21,12 +23,15 @@ export function observe(seen: Seen, nowMs: number): Omit<Observation, 'runningMs
     ageMs: Math.max(0, Math.round(nowMs - lastMs))
   })
   const since = (firstMs: number): Period => ({ firstMs, lastMs: nowMs })
-  if (workingSinceMs === null && failingSinceMs !== null)
-    return dated('fails', since(Math.min(failingSinceMs, failed?.firstMs ?? nowMs)))
-  const isOpen = faults.errors !== undefined && lastRise !== 'ended'
-  if (isOpen && lastRise === 'failing') return dated('fails', failed ?? since(nowMs))
-  if (isOpen || (isFindingStored && lastRise !== 'failing' && !worksAgain({ faults })))
-    return dated('unconfirmed', failed ?? since(nowMs))
+  const firstMs = Math.min(failingSinceMs ?? nowMs, failed?.firstMs ?? nowMs)
+  const isOpen = servingSinceMs !== null && faults.errors !== undefined && lastRise !== 'ended'
+  // Requests that failed before the probe passed again say nothing about the present.
+  const isConfirmed = isOpen && lastRise === 'failing' && failed && failed.lastMs >= servingSinceMs
+  if (isOpen && !isConfirmed) return dated('unconfirmed', since(firstMs))
+  if (workingSinceMs === null && failingSinceMs !== null) return dated('fails', since(firstMs))
+  if (isConfirmed) return dated('fails', failed)
+  if (isFindingStored && lastRise !== 'failing' && !worksAgain({ faults }))
+    return dated('unconfirmed', since(firstMs))
   if (workingSinceMs === null) return dated('unknown', since(nowMs))
   return worked === null
     ? dated('passes', since(workingSinceMs))

@@ -82,7 +82,8 @@ function isAffectedNow({ subject, problems }: NodeProblems): boolean {
   const isCritical = (one: Problem): boolean =>
     one.severity === 'critical' && isSymptom(subject, one)
   const { node } = subject
-  return !mayBeOver(node) && (ownComparison(node) !== null || problems.some(isCritical))
+  const isCompared = ownComparison(node) !== null && !mayBeOver(node)
+  return isCompared || (!worksAgain(node) && problems.some(isCritical))
 }
 
 function findPastOutage(nodes: readonly NodeProblems[]): Outage | null {

@@ -1,6 +1,6 @@
 /** Chooses the commands that help with a problem. */
 import { isBlamedOn, type ChannelFacts, type NodeFacts } from './facts.ts'
-import { isLongAfterSwitch, suspectedVariables } from './last-change.ts'
+import { failsOnBoth, isLongAfterSwitch, suspectedVariables } from './last-change.ts'
 import { nextWiden, remedy, type Action, type Remedy } from './remedy.ts'
 
 /** One node, and where it stands. */
@@ -148,11 +148,6 @@ export function replaceVersion(subject: Subject): readonly Remedy[] {
   if (node.release === releases.at(-1)?.release) return []
   const purpose = `if ${labelOf(channel, node.release)} is the cause`
   return [remedy(purpose, { kind: 'rollback', channel: channel.channel })]
-}
-
-/** Whether the trouble has outlasted a switch of versions, so that switching back would not end it. */
-function failsOnBoth({ faults }: NodeFacts): boolean {
-  return faults?.diagnosis?.shared?.isOngoing === true || Boolean(faults?.outage?.release)
 }
 
 /** For a node whose operator has rolled back the release in service. */

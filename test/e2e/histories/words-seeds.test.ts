@@ -1,10 +1,11 @@
 /** The seeds of `npm run suite -- outages --words` that have found untrue words. */
 import test from 'brittle'
-import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
+import { drawIncidentWords, playWords } from '../../support/histories/words/words-history.ts'
 
 const slow = { timeout: 600_000 }
 
 const seeds = [
+  [91, 'requests had failed before a long outage of the probe'],
   [437, "a route fails from the first request after the signers' rollback"],
   [440, 'an outage ends after another release has replaced the analysed one'],
   [458, 'a worker has left its crash loop'],
@@ -25,12 +26,12 @@ const seeds = [
 
 for (const [seed, situation] of seeds) {
   test(`the words are true when ${situation}`, slow, async (t) => {
-    t.is((await playWords(drawWordsHistory(seed))).violation, null)
+    t.is((await playWords(drawIncidentWords(seed))).violation, null)
   })
 }
 
 test("an operator's rollback that gets stuck is no failure of the release", slow, async (t) => {
-  const { violation, trace } = await playWords(drawWordsHistory(37), { logsScreens: true })
+  const { violation, trace } = await playWords(drawIncidentWords(37), { logsScreens: true })
   const text = trace.join('\n')
   t.is(violation, null)
   t.ok(text.includes('completed, 1 rejected it') && text.includes('0 failures  1 rejection'))

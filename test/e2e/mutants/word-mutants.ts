@@ -54,5 +54,45 @@ export const wordMutants: Readonly<Record<string, Mutant>> = {
     `${problems}/rise-details.js`,
     'isRisen ? routes : []',
     '[]'
+  ]),
+  'silent-canary-works': mutant('a canary that has not seen an outage yet is said to work', [
+    `${problems}/old-version-failure.js`,
+    'hasWorkedMeanwhile(one, other) !== false',
+    'true'
+  ]),
+  'works-unsaid': mutant('a release is not offered although only the old version fails', [
+    `${problems}/old-version-failure.js`,
+    "worked.result === 'works'",
+    'false'
+  ]),
+  'history-replayed': mutant('errors from before a boot are taken for the present', [
+    'daemon/node/analysis/traffic-sampler.js',
+    'this.errors = asPast(this.errors);',
+    "this.riseDetails = { ...this.riseDetails, state: 'failing' }; return;"
+  ]),
+  'ended-burst-alarms': mutant('failures that have ended within a long reading raise an alarm', [
+    `${problems}/rise-details.js`,
+    'toMs - fromMs <= shortReadingMs',
+    'true'
+  ]),
+  'stuck-after-outage': mutant('a node is called stuck although its app works again', [
+    `${problems}/observation.js`,
+    'node.faults?.diagnosis?.isUnblamed === true',
+    'false'
+  ]),
+  'secret-blames-version': mutant('a wrong variable is answered with another version', [
+    `${problems}/remedies.js`,
+    'undoVariables(subject) ?? ',
+    ''
+  ]),
+  'harmless-change-undone': mutant('variables are undone for a trouble that began before them', [
+    `${problems}/last-change.js`,
+    'const troubleMs = troubleAgeMs(node);',
+    'const troubleMs = 0;'
+  ]),
+  'trial-unnamed': mutant('status does not name the variables on trial', [
+    `${problems}/variable-changes.js`,
+    'listFirst(names, namedMax)',
+    "'a variable'"
   ])
 }

@@ -2,7 +2,7 @@
 import { equal, fromText, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { Statement } from '../../../lib/core/records/authority/statement.ts'
-import type { VariableChange } from '../../../lib/core/records/authority/variables.ts'
+import { forcedChange, type VariableChange } from '../../../lib/core/records/authority/variables.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { changeRef } from '../../../lib/core/trust/state/variable-changes.ts'
 import { judgedChanges, listEarlier } from '../../../lib/core/variables/current.ts'
@@ -53,7 +53,7 @@ export class VariablesTeam {
   }
 
   /** The values stand unencrypted in `sealed`. The access histories test the encryption. */
-  draft(values: Edits, home = this.ci): Statement {
+  draft(values: Edits, home = this.ci, isForced = false): Statement {
     const changes = judgedChanges(this.#fleet(home), 'stable')
     const variables: VariableChange = {
       head: this.#head(home),
@@ -67,7 +67,7 @@ export class VariablesTeam {
       group: founded.id,
       channelKey: founded.id,
       sealed: fromText(JSON.stringify(Object.values(values).map((value) => value ?? ''))),
-      ext: []
+      ext: isForced ? [forcedChange] : []
     }
     return this.#sign(createDraft(founded.id, { tag: 'variables', variables }).statement, home)
   }

@@ -2,11 +2,9 @@
  * Histories in which variables change while servers come and go, releases are rolled back, and keys
  * are removed. Once `--wait` has told a verdict, only a later change may alter it.
  */
-import { compare, toText } from '../../../lib/core/base/bytes.ts'
+import { compare } from '../../../lib/core/base/bytes.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import type { VariableChange } from '../../../lib/core/records/authority/variables.ts'
-import type { Keyring } from '../../../lib/core/trust/private/keyring.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import type { GroupPort } from '../../../lib/daemon/node/stop-guard/group-port.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
@@ -16,7 +14,8 @@ import { Network } from './network.ts'
 import { Seeder } from './publisher.ts'
 import { withSeededSealing } from './seeded-sealing.ts'
 import { Server, type ServerWorld } from './server.ts'
-import { hasFlaw, VariablesApp, type Env } from './variables-app.ts'
+import { hasFlaw, VariablesApp } from './variables-app.ts'
+import { keyring, type Env } from './variables-wiring.ts'
 import { VariablesTeam, type Edits } from './variables-team.ts'
 
 const flaws = ['crash', 'errors', 'late'] as const
@@ -51,12 +50,6 @@ const steps = [
   'remove-signer-alone',
   'revoke-all'
 ] as const
-
-const keyring = {
-  problemWith: () => null,
-  valuesOf: (_: unknown, { edits, sealed }: VariableChange) =>
-    edits.length === 0 ? [] : (JSON.parse(toText(sealed)) as string[])
-} as unknown as Keyring
 
 export interface VariablesResult {
   readonly violation: string | null
@@ -133,7 +126,7 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   }
 
   async equip(server: Server, process: NonNullable<Server['process']>) {
-    const variables = await appOf(server).connect(process.clock, () => process.isAlive)
+    const variables = await appOf(server).variables.connect(process.clock, () => process.isAlive)
     const group = this.#isBusy === null ? undefined : this.#hookPort(server)
     return { deps: { variables, group }, options: { keyring } }
   }
@@ -403,7 +396,7 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   async #settle(expected: Env): Promise<void> {
     await this.network.run(settleMs)
     for (const server of this.#online) {
-      const { env, own } = appOf(server)
+      const { env, own } = appOf(server).variables
       const [have, want] = [env, { ...expected, ...own }].map((one) => JSON.stringify(one, names))
       if (have !== want) this.#fail(`${server.name} has ${have}, and not ${want}`)
     }
@@ -415,13 +408,13 @@ class VariablesWorld implements ServerWorld, VariablesResult {
 
   /** Nobody can judge a change that every server overrides. */
   #isJudged(name: string): boolean {
-    return this.#online.some((server) => !(name in appOf(server).own))
+    return this.#online.some((server) => !(name in appOf(server).variables.own))
   }
 
   async #join(own: Env = {}): Promise<void> {
     const server = new Server(this)
     const app = appOf(server)
-    app.own = own
+    app.variables.own = own
     app.onStart = (env) => this.#onProcess(server, env)
     await server.boot()
   }

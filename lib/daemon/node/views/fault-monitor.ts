@@ -52,6 +52,7 @@ export class FaultMonitor {
   readonly #deps: FaultMonitorDeps
   readonly #startedMs: number
   #unservedMs: number | null = null
+  #servedMs: number | null = null
   /** The release that has failed here like its predecessor, until it has a verdict. */
   #sharedRelease: string | null = null
   #sharedMs = -Infinity
@@ -77,6 +78,7 @@ export class FaultMonitor {
         ? authority.trustState.releases.some(({ body }) => body.channel === channel)
         : !versionHealth(state, routed ?? live).isServing
     this.#unservedMs = isUnserved ? (this.#unservedMs ?? clock.steadyMs()) : null
+    this.#servedMs = isUnserved ? null : (this.#servedMs ?? clock.steadyMs())
     this.#failures = followFailures(this.#failures, state, clock.steadyMs())
     this.#sharedRelease =
       releaseFailingLikeOld(state) ??
@@ -170,7 +172,13 @@ export class FaultMonitor {
       (analysis?.state === 'outage' || analysis?.state === 'verifying') &&
       !this.#hasAnalysed &&
       this.#since(this.#startedMs) < recomparedMs
-    const seen = { ...measured, trail: this.#failures, faults, isFindingStored }
+    const seen = {
+      ...measured,
+      trail: this.#failures,
+      servingSinceMs: this.#servedMs,
+      faults,
+      isFindingStored
+    }
     return {
       observation: { ...observe(seen, this.#deps.clock.steadyMs()), runningMs: runningMs() }
     }

@@ -6,7 +6,9 @@ import type { IncidentHistory, IncidentWorld } from '../incident-history.ts'
 import type { Server } from '../server.ts'
 
 export const obstacles = ['pause', 'hold', 'full-disk', 'node-rollback'] as const
-export type WordsAction = IncidentAction | (typeof obstacles)[number]
+export const secretActions = ['wrong-secret', 'forced-wrong-secret', 'right-secret'] as const
+export type SecretAction = (typeof secretActions)[number]
+export type WordsAction = IncidentAction | (typeof obstacles)[number] | SecretAction
 
 export interface WordsHistory extends IncidentHistory {
   /** The symptom of the outage and of a bad release is a slow route, and nothing fails. */
@@ -16,7 +18,11 @@ export interface WordsHistory extends IncidentHistory {
   readonly followsHints: boolean
   /** In place of `steps`. The first one is timed as they are, or from the outage or the release. */
   readonly actions: readonly { readonly action: WordsAction; readonly afterMs: number }[]
-  readonly actionsFrom: 'steps' | 'outage' | 'release'
+  readonly actionsFrom: 'steps' | 'outage' | 'outage-end' | 'release' | 'completion'
+  /** Whether the channel has a variable, which the actions may change. */
+  readonly hasSecret?: true
+  /** Whether the screens are read every two seconds after the start and the end of the outage. */
+  readonly readsEdges?: true
 }
 
 export interface Screen {

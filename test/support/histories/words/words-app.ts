@@ -1,11 +1,14 @@
 /** An app with several routes, which notes what its users really get. */
 import { SECOND } from '../../../../lib/core/base/units.ts'
+import type { Command } from '../../../../lib/core/cutover/commands.ts'
 import type { Measurements, RouteCounts } from '../../../../lib/core/records/measurement.ts'
 import { addRouteCounts, emptyRoute } from '../../../../lib/core/rollout/analysis/sample.ts'
 import type { LauncherView, SlotView } from '../../../../lib/host/launcher/types.ts'
 import { route } from '../../core/analysis.ts'
 import { IncidentApp } from '../incident-app.ts'
 import type { Host } from '../network.ts'
+import { VariablesWiring } from '../variables-wiring.ts'
+import { isWrong } from './secret.ts'
 import type { WordsWorld } from './types.ts'
 
 /** By name, each route's share of the requests. Only the second build has the wish list. */
@@ -19,6 +22,8 @@ export class WordsApp extends IncidentApp {
   readonly troubledRoutes = new Set<string>()
   failedMs = -Infinity
   slowMs = -Infinity
+  /** Null in a history without variables. */
+  readonly variables: VariablesWiring | null
   readonly #world: WordsWorld
   readonly #served = new WeakMap<object, { sinceMs: number; routes: Map<string, RouteCounts> }>()
   #countedMs = 0
@@ -26,6 +31,22 @@ export class WordsApp extends IncidentApp {
   constructor(server: Host, world: WordsWorld) {
     super(server, world)
     this.#world = world
+    this.variables = world.changes.hasSecret ? new VariablesWiring(this, server) : null
+  }
+
+  override async append(...args: Parameters<IncidentApp['append']>): Promise<void> {
+    await super.append(...args)
+    this.variables?.onStep(args[0], args[1])
+  }
+
+  /** A note's replayed state would mislead the handover of settings. */
+  override async note(key: string, text: string): Promise<void> {
+    if (this.variables === null) await super.note(key, text)
+    else this.notes.set(key, text)
+  }
+
+  override perform(command: Command): boolean {
+    return this.variables?.perform(command, () => super.perform(command)) ?? super.perform(command)
   }
 
   override count(): void {
@@ -73,7 +94,8 @@ export class WordsApp extends IncidentApp {
       if (!isSecond && changes.missingRoute === 404) return route(0, 0, { refusals: requests })
       if (!isSecond) return note(route(0, 0, { failures: requests }))
     }
-    if (isDatabaseDown || (name === 'POST /pay' && this.failsRequests(release)))
+    const cannotPay = this.failsRequests(release) || isWrong(this.variables?.env)
+    if (isDatabaseDown || (name === 'POST /pay' && cannotPay))
       return note(route(0, 0, { failures: requests }))
     const isSlow =
       (changes.hasSlowQuery && this.fails(release)) ||

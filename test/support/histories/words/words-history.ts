@@ -1,6 +1,6 @@
 /**
  * An incident in which people read `status`, `why` and `--wait` at every step, and follow the hints.
- * `words-checker.ts` and `hint-reader.ts` have the rules.
+ * `words-checker.ts`, `evidence-checker.ts` and `hint-reader.ts` have the rules.
  */
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
@@ -8,10 +8,15 @@ import type { IncidentAction } from '../incident-checker.ts'
 import { drawIncidentHistory, IncidentWorld } from '../incident-history.ts'
 import type { Process } from '../network.ts'
 import { NodeHost, type Server } from '../server.ts'
+import { keyring } from '../variables-wiring.ts'
+import { withDatedEvents } from './dated-events.ts'
+import { EvidenceChecker } from './evidence-checker.ts'
 import { HintReader, refusalOf } from './hint-reader.ts'
 import { Screens } from './screens.ts'
+import { Secret } from './secret.ts'
 import {
   obstacles,
+  secretActions,
   type Screen,
   type WordsAction,
   type WordsHistory,
@@ -20,7 +25,13 @@ import {
 import { WordsApp } from './words-app.ts'
 import { WordsChecker } from './words-checker.ts'
 
+/** Two in five have the events of `dated-events.ts`. */
 export function drawWordsHistory(seed: number): WordsHistory {
+  const history = drawIncidentWords(seed)
+  return seed % 5 === 4 || seed % 5 === 0 ? withDatedEvents(history) : history
+}
+
+export function drawIncidentWords(seed: number): WordsHistory {
   const random = new SeededRandom(seed + 0x3042_0000)
   const pick = <const T>(...values: T[]): T => values[Math.floor(random.next() * values.length)]!
   const upTo = (mostMs: number): number => Math.round(SECOND * (mostMs / SECOND) ** random.next())
@@ -56,6 +67,8 @@ export function drawWordsHistory(seed: number): WordsHistory {
 const observeMs = 2 * SECOND
 /** The screens are read after every event, and otherwise as often as a node measures. */
 const readMs = 10 * SECOND
+/** For this long after the start and the end of an outage, `readsEdges` reads them at every step. */
+const edgeMs = 50 * SECOND
 /** Everything is read for this long after the last event. */
 const aftermathMs = 5 * MINUTE
 /** Longer than any outage. A bad release beside a broken old version would go on for hours. */
@@ -64,6 +77,8 @@ const limitMs = 30 * MINUTE
 class ReadWorld extends IncidentWorld implements WordsWorld {
   declare readonly changes: WordsHistory
   readonly words: WordsChecker = new WordsChecker(this)
+  readonly evidence: EvidenceChecker = new EvidenceChecker(this, (node) => this.words.truthOf(node))
+  readonly secret: Secret | null
   readonly screens: Screens = new Screens(this)
   readonly rejecting = new Set<Server>()
   /** The first violation of each rule on each kind of screen. */
@@ -73,7 +88,13 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
   readonly #reader: HintReader = new HintReader(this)
   readonly #logged = new Map<string, string>()
   #readMs = 0
+  #edgeMs = -Infinity
   #isActing = false
+
+  constructor(history: WordsHistory) {
+    super(history)
+    this.secret = history.hasSecret ? new Secret(this) : null
+  }
 
   get isPrivate(): boolean {
     return this.changes.followers === 0 && this.changes.rollout !== 'open'
@@ -120,7 +141,23 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
       return isRecent && hasBegun && isPrinted ? { error: 'ECONNREFUSED' } : null
     }
     this.words.forgetVerdict(server)
-    return { deps: { ...deps, processFaults, findServiceError }, options }
+    this.evidence.onBoot(server)
+    const variables = await app.variables?.connect(process.clock, () => process.isAlive)
+    return {
+      deps: { ...deps, processFaults, findServiceError, ...(variables && { variables }) },
+      options: { ...options, ...(variables && { keyring }) }
+    }
+  }
+
+  /** The first release starts with the right value. */
+  override async join(...args: Parameters<IncidentWorld['join']>) {
+    if (this.secret?.changes.length === 0) await this.secret.change('right-secret', true)
+    return await super.join(...args)
+  }
+
+  protected override setDown(isDown: boolean): void {
+    super.setDown(isDown)
+    if (this.changes.readsEdges) this.#edgeMs = this.network.nowMs
   }
 
   override onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void {
@@ -137,7 +174,9 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
       await network.run(Math.min(observeMs, endMs - network.nowMs))
       if (this.checker.releases.length < 2) continue
       for (const node of this.machines) this.words.truthOf(node).observe()
-      if (this.lastEventMs >= this.#readMs || network.nowMs >= this.#readMs + readMs)
+      this.evidence.observe()
+      const isEdge = network.nowMs < this.#edgeMs + edgeMs
+      if (isEdge || this.lastEventMs >= this.#readMs || network.nowMs >= this.#readMs + readMs)
         await this.#read()
     }
   }
@@ -156,6 +195,8 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
     const server = this.rules.tried.at(-1) ?? this.online[0]!
     this.#reader.onDisturbance()
     await this.#alone(async () => {
+      const change = secretActions.find((one) => one === action)
+      if (change !== undefined) return await this.secret!.change(change)
       if (action === 'apply-now') return await this.#reader.applyNow(server)
       if (!obstacles.some((one) => one === action)) return await this.act(action as IncidentAction)
       this.log(`next: ${action} on ${server.name}`)
@@ -181,6 +222,8 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
     const screens = await this.screens.read()
     if (this.logsScreens) for (const screen of screens) this.#logScreen(screen)
     for (const screen of screens) this.words.check(screen)
+    for (const screen of screens) this.evidence.check(screen)
+    await this.evidence.follow(screens)
     const hint = this.#reader.read(screens)
     if (hint !== undefined && !this.#isActing) await this.#alone(() => this.#reader.run(hint))
   }
@@ -203,7 +246,13 @@ export async function playWords(history: WordsHistory, { logsScreens = false } =
   await world.beginRollout()
   world.lastEventMs = network.nowMs
   const hasBegun = (): boolean =>
-    ({ steps: world.hasBegun, outage: world.isDown, release: true })[history.actionsFrom]
+    ({
+      steps: world.hasBegun,
+      outage: world.isDown,
+      'outage-end': network.nowMs > (world.endMs ?? Infinity),
+      release: true,
+      completion: world.isCompleted
+    })[history.actionsFrom]
   await world.passUntil(() => hasBegun() || world.isOver, limitMs)
   for (const { action, afterMs } of history.actions) {
     await world.pass(afterMs)
