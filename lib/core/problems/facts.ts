@@ -57,6 +57,7 @@ export function blamesTarget({
 interface ReleaseFacts {
   readonly release: string
   readonly label: string
+  readonly issuedMs?: number
   /** Whether a selector limits it to some nodes. */
   readonly hasSelector: boolean
   /** The stages of its plan; 0 if it goes node by node. */
@@ -79,6 +80,7 @@ export function releaseFacts(trustState: TrustState, channel: string): readonly 
     return {
       release: toZ32(id),
       label: body.label,
+      issuedMs: body.head.issuedMs,
       hasSelector: body.policy.targeting.selector !== '',
       stages: planRules(body.policy).hasStages ? body.policy.plan.stages.length : 0,
       isAborted: aborted.length > 0,

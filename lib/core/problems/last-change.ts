@@ -2,6 +2,7 @@
 import { listFirst } from '../base/format-text.ts'
 import { MINUTE } from '../base/units.ts'
 import type { ChannelFacts, NodeFacts } from './facts.ts'
+import { worksAgain } from './observation.ts'
 import { isFailing } from './old-version-failure.ts'
 import {
   changesOnTrial,
@@ -43,25 +44,45 @@ export interface SuspectedVariables {
 
 /** Null unless variables were the last thing to change before the trouble, which other values do not have. */
 export function suspectedVariables(
-  { changes = [], nodes }: ChannelFacts,
+  channel: ChannelFacts,
   node: NodeFacts
 ): SuspectedVariables | null {
+  const { changes = [], nodes } = channel
   const troubleMs = troubleAgeMs(node)
   const tried = changesOnTrial(node.variables, changes)
   const applied = changes.filter((one) => hasChange(node.variables, one)).slice(-1)
-  const switchMs = failsOnBoth(node) ? null : switchAgeMs(node)
-  const onTrial = tried.filter(({ ageMs }) => ageMs >= troubleMs)
-  const inForce = applied.filter(
-    ({ ageMs }) =>
-      ageMs >= troubleMs && ageMs < Math.min(troubleMs + followsMs, switchMs ?? Infinity)
-  )
+  // A node gets a change some time after it was signed, and dates only the last one that it got.
+  const gotMs = node.observation?.variablesMs ?? null
+  const dated = (list: readonly ChangeFacts[], isLast: boolean): readonly ChangeFacts[] =>
+    list.map((one) =>
+      isLast && gotMs !== null ? { ...one, ageMs: gotMs + (node.ageMs ?? 0) } : one
+    )
+  const onTrial = dated(tried, true).filter(({ ageMs }) => ageMs >= troubleMs)
+  const inForce = dated(applied, tried.length === 0)
+    .filter(({ ageMs }) => ageMs >= troubleMs && ageMs < troubleMs + followsMs)
+    .filter((change) => !isVersionLater(channel, node, change))
   const suspects = onTrial.length > 0 ? onTrial : inForce
   const lacksThem = ({ variables }: NodeFacts): boolean =>
     variables?.state !== 'trying' && !suspects.some((one) => hasChange(variables, one))
   const failsAlike = (other: NodeFacts): boolean =>
     other.release === node.release && isFailing(other) && lacksThem(other)
-  if (suspects.length === 0 || nodes.some(failsAlike)) return null
+  if (suspects.length === 0 || worksAgain(node) || nodes.some(failsAlike)) return null
   return { changes: suspects, isOnTrial: onTrial.length > 0 }
+}
+
+/**
+ * Whether the node has switched since the change, or a later release may have migrated the data under
+ * it. Neither explains a trouble that both versions have.
+ */
+function isVersionLater(
+  { nodes, releases, rollout }: ChannelFacts,
+  node: NodeFacts,
+  change: ChangeFacts
+): boolean {
+  if (failsOnBoth(node) || nodes.some((one) => one.release !== node.release && isFailing(one)))
+    return false
+  const { issuedMs = 0 } = releases.find(({ release }) => release === rollout?.release) ?? {}
+  return issuedMs > change.issuedMs || (switchAgeMs(node) ?? Infinity) <= change.ageMs
 }
 
 /** Follows the description of a trouble. Empty if no variables are suspected. */

@@ -146,7 +146,7 @@ function noRelease(subject: Subject): Finding | null {
 }
 
 function risenErrors(subject: Subject): Finding | null {
-  const { release, faults: { errors, diagnosis } = {} } = subject.node
+  const { release, faults: { app, errors, diagnosis } = {} } = subject.node
   if (errors === undefined || release === null || errors.requests === 0) return null
   const { count, requests, spanMs, usualPpm } = errors
   const usual = usualPpm === null ? '' : `; usually ${formatShare(usualPpm)}`
@@ -158,7 +158,8 @@ function risenErrors(subject: Subject): Finding | null {
       : `on ${labelOf(subject.channel, release)}`
   const isOver = mayBeOver(subject.node)
   const next = worksAgain(subject.node) ? 'they succeed again' : printedError(subject.node)
-  const text = `${describeErrors(errors, isOver)} ${where} (${counts})`
+  // An app that is not up may have answered nothing since.
+  const text = `${describeErrors(errors, isOver || app !== undefined)} ${where} (${counts})`
   const route = describeRoute(diagnosis?.risenRoute ?? null)
   return {
     kind: 'errors',

@@ -14,7 +14,7 @@ interface Seen extends Pick<RiseView, 'lastRise' | 'failed' | 'worked'> {
 }
 
 /** `nowMs` is on the clock of the periods. */
-export function observe(seen: Seen, nowMs: number): Omit<Observation, 'runningMs'> {
+export function observe(seen: Seen, nowMs: number): Omit<Observation, 'runningMs' | 'variablesMs'> {
   const { trail, faults, lastRise, failed, worked, servingSinceMs, isFindingStored } = seen
   const { workingSinceMs, failingSinceMs } = trail
   const dated = (result: string, { firstMs, lastMs }: Period) => ({

@@ -116,8 +116,8 @@ export function undoVariables({ node, channel }: Subject): readonly Remedy[] | n
   const suspected = suspectedVariables(channel, node)
   if (suspected === null) return null
   const last = channel.changes?.at(-1)
-  if (last === undefined || !suspected.changes.includes(last) || last.verdict === 'failed')
-    return []
+  const isSuspected = suspected.changes.some(({ ref }) => ref === last?.ref)
+  if (last === undefined || !isSuspected || last.verdict === 'failed') return []
   // Without `--force`, the previous values would wait for the end of the trial.
   const action = { channel: channel.channel, isForced: last.verdict === null }
   return [remedy('to restore the previous values', { kind: 'undo-variables', ...action })]

@@ -27,7 +27,7 @@ export interface RiseDetails {
    * Failures in one long reading are `unconfirmed`, since they may have ended long before it did.
    */
   readonly state: 'unknown' | 'unconfirmed' | 'failing' | 'ended'
-  /** Until the rise has ended, when this version's requests failed. */
+  /** Until the rise has ended, when requests failed, also before a switch. */
   readonly failed: Period | null
   /** When this process's requests have succeeded, since any last failed more than usual. */
   readonly worked: Period | null
@@ -70,7 +70,8 @@ export function followRise(
   if (release === details.release) return isNew ? { ...next, ...unknown } : next
   const wasFailing = before.rise !== null && details.state !== 'ended'
   const left = { release: details.release, routes: details.routes.map(({ name }) => name) }
-  return { ...next, ...unknown, failed: null, worked: null, left: wasFailing ? left : null }
+  const failed = wasFailing ? details.failed : null
+  return { ...next, ...unknown, failed, worked: null, left: wasFailing ? left : null }
 }
 
 const unknown = { cleanRequests: 0, state: 'unknown' } as const

@@ -10,7 +10,8 @@ export interface ChangeFacts {
   /** The first eight bytes of its id, in hex. */
   readonly ref: string
   readonly names: readonly string[]
-  /** The time since it was signed. */
+  /** When it was signed, and the time since. */
+  readonly issuedMs: number
   readonly ageMs: number
   readonly verdict: Verdict | null
 }
@@ -25,6 +26,7 @@ export function changeFacts(fleet: FleetView, channel: string): readonly ChangeF
     .map(({ known, verdict }) => ({
       ref: changeRef(known).slice(0, 16),
       names: known.body.edits.map(({ name }) => name),
+      issuedMs: known.body.head.issuedMs,
       ageMs: fleet.nowMs - known.body.head.issuedMs,
       verdict
     }))

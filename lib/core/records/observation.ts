@@ -14,6 +14,8 @@ export type Observation = {
   /** The time since the node first saw that, and since it last did. */
   readonly forMs: number
   readonly ageMs: number
-  /** The time since an upgrade brought the version; null if none did. */
+  /** The time since the node switched to the version; null if it does not know. */
   readonly runningMs: number | null
+  /** The same for the last change of its variables, from the start of its trial here. */
+  readonly variablesMs: number | null
 }

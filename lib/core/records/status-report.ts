@@ -146,7 +146,13 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext' | 'reason
 /** `changes` are the first eight bytes of their ids. */
 const variables = struct({ state: clipped(16), changes: inOrder(reportedChangesMax, fixed(8)) })
 
-const observation = struct({ result: clipped(16), forMs: uint, ageMs: uint, runningMs: opt(uint) })
+const observation = struct({
+  result: clipped(16),
+  forMs: uint,
+  ageMs: uint,
+  runningMs: opt(uint),
+  variablesMs: opt(uint)
+})
 
 const nodeGroup = struct({ id: clipped(16), members: uint, maxUnavailable: uint })
 

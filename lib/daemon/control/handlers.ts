@@ -165,7 +165,7 @@ export function createControlHandlers(
         reachesDht: deps.gossip.reachesDht?.(),
         whyNoPeers: deps.gossip.whyNoPeers?.() ?? null,
         behind,
-        machine: withKills(machine, deps),
+        machine: await withWarnings(machine, deps),
         self,
         failures,
         measurements: measurements && withoutRoutes(measurements)
@@ -199,12 +199,16 @@ function audienceOf({ authority }: ControlDeps): { readonly isPublic?: true } {
   return trust === undefined || isPrivate(trust) ? {} : { isPublic: true }
 }
 
-function withKills(machine: DeploymentView, deps: ControlDeps): DeploymentView {
+async function withWarnings(machine: DeploymentView, deps: ControlDeps): Promise<DeploymentView> {
   const kills = deps.kills?.() ?? []
-  if (kills.length === 0) return machine
+  const ignored = (await deps.configWarnings?.()) ?? []
   const now = { nowMs: deps.clock.wallMs(), stopTimeoutMs: deps.stopTimeoutMs }
-  const warnings = [...killWarnings(kills, now), ...(machine.warnings ?? [])]
-  return { ...machine, kills, ...(warnings.length > 0 && { warnings }) }
+  const warnings = [...killWarnings(kills, now), ...ignored, ...(machine.warnings ?? [])]
+  return {
+    ...machine,
+    ...(kills.length > 0 && { kills }),
+    ...(warnings.length > 0 && { warnings })
+  }
 }
 
 /** The running release is compared with its predecessor, and any other with the running one. */

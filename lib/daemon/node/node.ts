@@ -276,7 +276,10 @@ export class Node extends Resource {
     }
     return {
       ...shown,
-      ...this.#faults.observe(shown, measured, () => this.pace.timing?.runningMs ?? null),
+      ...this.#faults.observe(shown, measured, () => ({
+        runningMs: this.pace.timing?.runningMs ?? null,
+        variablesMs: this.#controller.variables.ageMs
+      })),
       ...(variables && { variables })
     }
   }

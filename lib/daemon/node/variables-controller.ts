@@ -73,6 +73,8 @@ export class VariablesController {
   #state: VariablesState
   #decision: VariablesDecision | null = null
   #hadTrial = false
+  /** The changes of the last trial, and its start on the steady clock. */
+  #tried: { readonly changes: string; readonly sinceMs: number } | null = null
 
   constructor(deps: VariablesControllerDeps) {
     const { keyring, channel } = deps.options
@@ -109,6 +111,13 @@ export class VariablesController {
       .changes.filter((known) => refs.includes(changeRef(known)))
       .flatMap(({ body }) => body.edits)
     return [...new Set(edits.map(({ name }) => name))]
+  }
+
+  /** The time since the app got the values on trial or in force; null if this daemon has not seen that. */
+  get ageMs(): number | null {
+    const { trial, working } = this.#state
+    if (this.#tried?.changes !== (trial?.tried ?? working).changes.join()) return null
+    return Math.round(this.#deps.ports.clock.steadyMs() - this.#tried.sinceMs)
   }
 
   get delaysUpgrade(): boolean {
@@ -155,6 +164,7 @@ export class VariablesController {
       state.working.changes.join() !== before.working.changes.join()
     )
       events.publish('variables', { state: phase, text: describeVariables(phase) })
+    this.#noteTrial(state.trial)
     this.#state = state
     this.#decision = decision
     await port.store.save(state, input.isComplete ? changes.at(-1) : undefined)
@@ -168,6 +178,12 @@ export class VariablesController {
     const isWaiting = isBusy(this.#deps.stops?.fault.waiting)
     for (const one of votes) if (!isWaiting || one.result !== 'trying') this.#publish(one, changes)
     if (decision.endsStandby === true && app.hasStandby) await executor.step({ tag: 'keep' })
+  }
+
+  #noteTrial(trial: Trial | null): void {
+    const changes = trial?.tried.changes.join()
+    if (changes !== undefined && changes !== this.#state.trial?.tried.changes.join())
+      this.#tried = { changes, sinceMs: this.#deps.ports.clock.steadyMs() }
   }
 
   /** Runs before the previous values return, which discards the output. A pass removes the record. */

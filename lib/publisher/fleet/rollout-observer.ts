@@ -10,6 +10,7 @@ import { approvalsView, type ApprovalsView } from '../../core/rollout/approval/s
 import { isBusy } from '../../core/cutover/guard/wait-text.ts'
 import { releaseFacts, type ChannelFacts } from '../../core/problems/facts.ts'
 import { listProblems } from '../../core/problems/list-problems.ts'
+import { changeFacts, findTrial } from '../../core/problems/variable-changes.ts'
 import { ROLE } from '../../core/records/authority/roles.ts'
 import { isRetrying, isWithdrawn } from '../../core/evidence/reports/reporter.ts'
 import { isVotedDown } from '../../core/rollout/approval/vote-result.ts'
@@ -288,10 +289,12 @@ export class RolloutObserver {
     const followers = summarizeFollowers(list, { ...observed, channel }, isSpreading ? facts : null)
     const known = { ...observed, problems, recounted: this.#counts.observe(observed) }
     const outlook = observedOutlook(known, state, channelFacts)
+    const variablesTrial = findTrial(channelFacts.nodes, channelFacts.changes ?? [])
     const progress = {
       ...describeProgress(known, evaluated, state, this.#ratesOf(observed)),
       ...(outlook && { outlook }),
       ...(followers && { followers }),
+      ...(variablesTrial && { variablesTrial }),
       inService
     }
     return {
@@ -330,10 +333,14 @@ export class RolloutObserver {
       last === undefined ? -Infinity : last.release === inService ? last.sinceMs : nowMs
     this.#inService.set(channel, { release: inService, sinceMs })
     const { connectedForMs } = this.nodes
-    const retrying = this.#peer.pool.reporters(hex).filter(isRetrying)
+    const { pool } = this.#peer
+    const { trustState } = this.#authority
+    const retrying = pool.reporters(hex).filter(isRetrying)
+    const fleet = { trustState, trials: pool.trials, nowMs: this.#publisher.clock.wallMs() }
     return {
       channel,
-      releases: releaseFacts(this.#authority.trustState, channel),
+      releases: releaseFacts(trustState, channel),
+      changes: changeFacts(fleet, channel),
       rollout: {
         release,
         outcome: outcome ?? (isFirst ? 'completed' : null),

@@ -5,6 +5,7 @@ import { isTestedByPeers } from '../../core/problems/check-problem.ts'
 import { blamesTarget } from '../../core/problems/facts.ts'
 import { graceMs } from '../../core/problems/facts.ts'
 import { presentOutage } from '../../core/problems/outlook-facts.ts'
+import { hasRecovered } from '../../core/problems/observation.ts'
 import type { Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
@@ -477,9 +478,13 @@ function describeCaveats({ nodes, release, view }: ObservedRollout): readonly (s
 function describeFailures(rollout: ObservedRollout): string | null {
   const failed = failedNodes(rollout)
   const blaming = failed.filter(blamesTarget)
-  const [first, ...others] = blaming.length > 0 ? blaming : failed
+  const [first, ...others] =
+    blaming.length > 0
+      ? blaming
+      : failed.toSorted((a, b) => Number(isWorkingAgain(a)) - Number(isWorkingAgain(b)))
   if (first === undefined) return null
   const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'other node')}`
+  if (failed.every(isWorkingAgain)) return `${failureLead(first)} ${first.name}${more}`
   const cause = first.reason === null ? '' : `: ${describeReason(first.reason)}`
   // A version without a single success has no figures that explain its failure.
   const isUnserved = first.rates?.new.p95Ms === null && first.rates.new.errors === 0
@@ -487,9 +492,14 @@ function describeFailures(rollout: ObservedRollout): string | null {
   return `${failureLead(first)} ${first.name}${more}${cause}${rates}`
 }
 
+function isWorkingAgain(node: NodeRow): boolean {
+  return node.reason?.code === 'TAKE_BACK_FAILED' && hasRecovered(node)
+}
+
 /** Follows the name of a release, and precedes that of a node whose state is `failed`. */
 export function failureLead(node: NodeRow): string {
   if (blamesTarget(node)) return 'failed on'
+  if (isWorkingAgain(node)) return 'is not blamed, and the app works again on'
   return node.reason?.kind === 'host-fault' ? 'cannot run on' : 'is not blamed, but is stuck on'
 }
 

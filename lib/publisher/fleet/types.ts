@@ -6,6 +6,7 @@ import type { Outlook, Problem } from '../../core/problems/types.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import type { RunningProcesses } from '../../core/records/running-processes.ts'
 import type { NodePace } from '../../core/records/node-pace.ts'
+import type { Observation } from '../../core/records/observation.ts'
 import type { NodeGroup } from '../../core/records/node-group.ts'
 import type { ProcessChecks } from '../../core/records/process-checks.ts'
 import type { StatusReason } from '../../core/records/status-reason.ts'
@@ -60,6 +61,10 @@ export type NodeRow = {
   readonly processes?: RunningProcesses
   /** Its traffic, and what its analysis awaits. Absent for older nodes, or if the report is too old. */
   readonly pace?: NodePace
+  /** What it has last seen of its app. Present during a rollout or a fault, unless the node or the report is too old. */
+  readonly observation?: Observation
+  /** The state of its variables, and the first eight bytes in hex of the newest changes that its app has. */
+  readonly variables?: { readonly state: string; readonly changes: readonly string[] }
   /** Absent without `handover.maxUnavailable`, for older nodes, or if the report is too old. */
   readonly group?: NodeGroup
   /** What has judged each process of its release. Absent for older nodes. */
@@ -149,6 +154,13 @@ export type RolloutSummary = {
   readonly processes?: readonly (ProcessChecks & { readonly text: string })[]
   /** Absent if the channel has none. */
   readonly followers?: FollowerSummary
+  /** Set while nodes try new values of the channel's variables, or go back from them. */
+  readonly variablesTrial?: {
+    readonly names: readonly string[]
+    readonly isReverting: boolean
+    /** The names of those nodes. */
+    readonly nodes: readonly string[]
+  }
   readonly failures: number
   /** The nodes on which the release fails requests, has no working app, or was rolled back. */
   readonly troubled?: number

@@ -1,6 +1,10 @@
 /** The seeds of `npm run suite -- outages --words` that have found untrue words. */
 import test from 'brittle'
-import { drawIncidentWords, playWords } from '../../support/histories/words/words-history.ts'
+import {
+  drawIncidentWords,
+  drawWordsHistory,
+  playWords
+} from '../../support/histories/words/words-history.ts'
 
 const slow = { timeout: 600_000 }
 
@@ -27,6 +31,17 @@ const seeds = [
 for (const [seed, situation] of seeds) {
   test(`the words are true when ${situation}`, slow, async (t) => {
     t.is((await playWords(drawIncidentWords(seed))).violation, null)
+  })
+}
+
+const datedSeeds = [
+  [30, 'a wrong secret is being undone on a canary that has rolled back'],
+  [65, 'a migration breaks the old version soon after the first variables were set']
+] as const
+
+for (const [seed, situation] of datedSeeds) {
+  test(`the remedy is right when ${situation}`, slow, async (t) => {
+    t.is((await playWords(drawWordsHistory(seed))).violation, null)
   })
 }
 

@@ -17,11 +17,11 @@ export const wordMutants: Readonly<Record<string, Mutant>> = {
   ]),
   'abort-first': mutant('abort is the first hint for a release that is not blamed', [
     `${problems}/remedies.js`,
-    "first?.kind !== 'abort'",
-    'true'
+    '!isBlamedOn(subject.channel, first.release)',
+    'false'
   ]),
   'late-alarm': mutant('a problem stays critical after the app works again', [
-    `${problems}/facts.js`,
+    `${problems}/observation.js`,
     'faults?.diagnosis?.worksAgain === true',
     'false'
   ]),

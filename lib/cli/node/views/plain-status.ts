@@ -1,5 +1,6 @@
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
 import { hasOnlyOneRelease } from '../../../core/cutover/only-release.ts'
+import { hasRecovered, recoveredText } from '../../../core/problems/observation.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { ReleaseView, RolloutStatus } from '../../../daemon/node/views/views.ts'
 import { isStartingLate } from '../../../daemon/status/app-state.ts'
@@ -24,8 +25,7 @@ const upgradeSteps: Readonly<Record<string, string>> = {
   cutover: 'switching to the next release',
   trial: 'watching the new release',
   committed: 'finishing the upgrade',
-  back: 'rolling back',
-  stuck: 'the rollback failed'
+  back: 'rolling back'
 }
 
 const toldCauses = new Set(['failed', 'lost', 'question', 'unpassed'])
@@ -89,8 +89,13 @@ function stateText(view: NodeStatus): string {
   const settings = machine?.settings?.state
   const isSettings =
     settings === 'trial' || (settings === 'pending' && state === 'cutover' && !next)
+  const stuck = hasRecovered(view) ? recoveredText : 'the rollback failed'
   const upgrade =
-    state === 'stuck' && hasOnlyOneRelease(view) ? noPreviousText : (upgradeSteps[state] ?? state)
+    state !== 'stuck'
+      ? (upgradeSteps[state] ?? state)
+      : hasOnlyOneRelease(view)
+        ? noPreviousText
+        : stuck
   const busy = isSettings ? 'handing over to new settings' : upgrade
   const step = state === 'idle' ? idle : [busy]
   return [...step, ...(hold === null ? [] : [holdText(hold)])].join(', ')

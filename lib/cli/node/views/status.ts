@@ -28,6 +28,7 @@ import { deploymentRows, inconclusiveReport, namedRows, type Row } from './deplo
 import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 import { describeApprovalNeed } from '../../../core/rollout/eligibility/version-step.ts'
 import { describeVariables } from '../../../core/problems/fault-text.ts'
+import { describeTrial } from '../../../core/problems/variable-changes.ts'
 import { readReleasedFailure } from '../../../core/records/released-sentences.ts'
 import type { Failure } from '../../../host/deploy/diagnostics/failure-store.ts'
 
@@ -65,7 +66,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
     rows.push(['app', appText(view.app, probeFault(view.faults?.parts) === undefined)])
     if (view.app.says) rows.push(['', `says: ${escapeText(view.app.says)}`])
   }
-  if (view.variables) rows.push(['variables', escapeText(describeVariables(view.variables.state))])
+  if (view.variables) rows.push(['variables', escapeText(variablesText(view.variables))])
   if (view.machine !== undefined) rows.push(...deploymentRows(view.machine))
   if (view.self) rows.push(...selfUpdateRows(view.self))
   rows.push(...rolloutRows(view))
@@ -377,4 +378,8 @@ function checkTexts({ machine, running, analysis }: NodeStatus): readonly string
   if (machine?.processes === undefined) return []
   const all = checksOf(machine.localProcesses ?? [], running?.release, analysis)
   return all.map((one) => escapeText(`${one.name}: ${describeChecks(one)}`))
+}
+
+function variablesText({ state, trial }: NonNullable<NodeStatus['variables']>): string {
+  return trial?.names.length ? describeTrial(trial) : describeVariables(state)
 }

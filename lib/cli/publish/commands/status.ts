@@ -1,4 +1,11 @@
-import { clauseLines, escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
+import {
+  clauseLines,
+  escapeText,
+  formatTable,
+  listFirst,
+  pluralize
+} from '../../../core/base/format-text.ts'
+import { describeTrial } from '../../../core/problems/variable-changes.ts'
 import {
   shownClauses,
   shownProcessName,
@@ -46,6 +53,7 @@ export async function status(context: CommandContext): Promise<CommandResult> {
 export function statusLines(fleet: FleetSnapshot): readonly string[] {
   const rows = fleet.rollouts.flatMap((rollout) => [
     ...channelRows(fleet, rollout),
+    ...variablesRows(rollout),
     ...runningRows(fleet, rollout),
     ...heldBackLines(fleet, rollout).map((text): Row => ['held back', escapeText(text)]),
     ...followerLines(rollout).map((text, index): Row => [index === 0 ? 'followers' : '', text])
@@ -114,6 +122,11 @@ function channelRows(
     ])
   const queued = releases.filter((one) => one.channel === channel && one.state === 'queued')
   return [...rows, ...queued.toReversed().map((one): Row => ['queued', nameOf(one)])]
+}
+
+function variablesRows({ variablesTrial: trial }: RolloutSummary): Row[] {
+  if (trial === undefined) return []
+  return [['variables', escapeText(`${listFirst(trial.nodes, 3)}: ${describeTrial(trial)}`)]]
 }
 
 function runningRows({ nodes, releases }: FleetSnapshot, { channel }: RolloutSummary): Row[] {

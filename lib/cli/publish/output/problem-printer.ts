@@ -32,13 +32,8 @@ export class ProblemPrinter {
       trustState?.().releases.some(({ body }) => isOtherChannel(body.channel))
   }
 
-  /** The lines for a status that is redrawn in place. */
-  lines(
-    problems: readonly Problem[],
-    fleet?: KnownNodes,
-    known = new Set<string>()
-  ): readonly string[] {
-    const lines = problemLines(problems, this.#hasChannels(), { fleet, known })
+  #lines(problems: readonly Problem[], fleet: KnownNodes | undefined): readonly string[] {
+    const lines = problemLines(problems, this.#hasChannels(), { fleet, known: this.#remedies })
     return lines.map((line) => this.#out.completeHints(line))
   }
 
@@ -56,7 +51,7 @@ export class ProblemPrinter {
     const news = problems.filter(
       (one) => changed.includes(one) || (added.includes(one) && this.#isNews(one))
     )
-    const text = isEnd ? endText : this.lines(news, fleet, this.#remedies)
+    const text = isEnd ? endText : this.#lines(news, fleet)
     this.#out.result('problems', { problems }, text)
     this.#shares = new Map(
       problems.flatMap((one) => {

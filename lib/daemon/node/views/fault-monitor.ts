@@ -15,6 +15,7 @@ import { graceMs } from '../../../core/problems/facts.ts'
 import { observe } from '../../../core/problems/observation.ts'
 import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
+import type { Observation } from '../../../core/records/observation.ts'
 import type { FindingKind } from '../../../core/records/status-reason.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { compareToInstalled } from '../../../core/trust/state/release-order.ts'
@@ -53,6 +54,9 @@ export class FaultMonitor {
   readonly #startedMs: number
   #unservedMs: number | null = null
   #servedMs: number | null = null
+  /** The installed release, and when it came if this daemon saw that. */
+  #installed: { readonly release: string | undefined; readonly sinceMs: number | null } | null =
+    null
   /** The release that has failed here like its predecessor, until it has a verdict. */
   #sharedRelease: string | null = null
   #sharedMs = -Infinity
@@ -78,6 +82,8 @@ export class FaultMonitor {
         ? authority.trustState.releases.some(({ body }) => body.channel === channel)
         : !versionHealth(state, routed ?? live).isServing
     this.#unservedMs = isUnserved ? (this.#unservedMs ?? clock.steadyMs()) : null
+    if (this.#installed === null || this.#installed.release !== pointer?.release)
+      this.#installed = { release: pointer?.release, sinceMs: this.#installed && clock.steadyMs() }
     this.#servedMs = isUnserved ? null : (this.#servedMs ?? clock.steadyMs())
     this.#failures = followFailures(this.#failures, state, clock.steadyMs())
     this.#sharedRelease =
@@ -158,11 +164,11 @@ export class FaultMonitor {
     return diagnose(state, { ...status, faults }, { ...measured, compared: this.#compared, shared })
   }
 
-  /** Only a fault or an open rollout needs it. `runningMs` is that of the node's pace. */
+  /** Only a fault or an open rollout needs it. `ages` also knows of an upgrade before this daemon. */
   observe(
     { faults = {}, analysis, rollout, running }: StatusView,
     measured: Measured,
-    runningMs: () => number | null
+    ages: () => Pick<Observation, 'runningMs' | 'variablesMs'>
   ): Pick<StatusView, 'observation'> {
     const { app, errors, processes, diagnosis } = faults
     const isCanary = rollout?.release === running?.release && rollout?.phase !== 'completed'
@@ -179,9 +185,10 @@ export class FaultMonitor {
       faults,
       isFindingStored
     }
-    return {
-      observation: { ...observe(seen, this.#deps.clock.steadyMs()), runningMs: runningMs() }
-    }
+    const nowMs = this.#deps.clock.steadyMs()
+    const sinceMs = this.#installed?.sinceMs ?? null
+    const switched = sinceMs !== null && { runningMs: Math.round(nowMs - sinceMs) }
+    return { observation: { ...observe(seen, nowMs), ...ages(), ...switched } }
   }
 
   /** Both releases, if a rollback fails the same test or prints errors as the release that it has replaced. */

@@ -126,7 +126,7 @@ export class EvidenceChecker {
       const nodes = this.#nodesOf(screen, problem)
       const isOver = (node: Server): boolean =>
         node.node !== null && appOf(node).failedMs < shown.atMs - readingMs
-      const isNew = problem.kind === 'errors' && !shown.ids.has(problemId(problem))
+      const isNew = problem.text.includes('requests fail ') && !shown.ids.has(problemId(problem))
       if (isNew && nodes.every(isOver)) this.#world.fail('stale', screen, `over: ${problem.text}`)
       const isRebooted = (node: Server): boolean =>
         node.node !== null && appOf(node).failedMs < this.#bootMs.get(node)!

@@ -21,7 +21,7 @@ const open = { release: 'two', outcome: null, retrying: new Set<string>() }
 const errors = { outcome: 'failed', count: 20, requests: 100, spanMs: MINUTE, usualPpm: 0 }
 
 const seen = (result: string, forMs: number, ageMs = 0, runningMs: number | null = null) => ({
-  observation: { result, forMs, ageMs, runningMs }
+  observation: { result, forMs, ageMs, runningMs, variablesMs: null }
 })
 const nodeOn = (release: string, fields: Partial<NodeFacts>, name = release): NodeFacts => ({
   ...makeRow(name, { release, target: release, state: 'running', ageMs: 0 }),
@@ -92,8 +92,20 @@ test("an operator's rollback that fails requests is undone by apply", (t) => {
   t.ok(hints[0]!.endsWith('to start 2.0.0 again, on the server: ota-node apply two --now'))
 })
 
-const first: ChangeFacts = { ref: 'aa', names: ['URL'], ageMs: 48 * HOUR, verdict: 'passed' }
-const change: ChangeFacts = { ref: 'bb', names: ['KEY'], ageMs: 2 * MINUTE, verdict: null }
+const first: ChangeFacts = {
+  ref: 'aa',
+  names: ['URL'],
+  issuedMs: 1,
+  ageMs: 48 * HOUR,
+  verdict: 'passed'
+}
+const change: ChangeFacts = {
+  ref: 'bb',
+  names: ['KEY'],
+  issuedMs: 2,
+  ageMs: 2 * MINUTE,
+  verdict: null
+}
 const trying = { variables: { state: 'trying', changes: ['aa'] } }
 const applied = { variables: { state: 'applied', changes: ['aa', 'bb'] } }
 const afterChange = seen('fails', MINUTE, 0, 10 * MINUTE)
@@ -124,8 +136,19 @@ test('variables are not suspected of a trouble that has not followed them', (t) 
   const isSuspected = (nodes: readonly NodeFacts[], facts = withChanges({ verdict: 'passed' })) =>
     problemOf(nodes, facts).text.includes('KEY')
   t.absent(isSuspected([failing('three', { ...seen('fails', 5 * MINUTE), ...applied })]), 'earlier')
+  const late = { observation: { ...afterChange.observation, variablesMs: 10 * SECOND } }
+  t.absent(isSuspected([failing('three', { ...late, ...applied })]), 'it got them only later')
   const afterSwitch = seen('fails', 30 * SECOND, 0, MINUTE)
   t.absent(isSuspected([failing('three', { ...afterSwitch, ...applied })]), 'a switch came between')
+  const later = { ...releases[0]!, issuedMs: 3 }
+  const rolling = {
+    ...withChanges({ verdict: 'passed' }),
+    releases: [later, releases[1]!],
+    rollout: open
+  }
+  const old = failing('one', { ...afterChange, ...applied })
+  t.absent(isSuspected([old], rolling), 'a later release may have migrated the data')
+  t.ok(isSuspected([old, failing('two', { ...afterSwitch, ...applied })], rolling), 'both fail')
   const long = withChanges({ verdict: 'passed', ageMs: 2 * HOUR })
   t.absent(isSuspected([failing('three', { ...seen('fails', MINUTE), ...applied })], long))
   const other = failing('three', { variables: { state: 'waiting', changes: ['aa'] } }, 'other')
@@ -144,6 +167,6 @@ test('the dates are extension 222 of a status', (t) => {
   const plain = { ...none, name: '', labels: [], kind: 'daemon', channel: '', state: '' } as const
   const report = { ...plain, ...seen('works', 3, 2, 1) }
   const bytes = encodeStatusReport(report)
-  t.ok(toHex(bytes).endsWith('01de0a05776f726b7303020101'), toHex(bytes))
+  t.ok(toHex(bytes).endsWith('01de0b05776f726b730302010100'), toHex(bytes))
   t.alike(decodeStatusReport(bytes), report)
 })
