@@ -32,7 +32,7 @@ export interface Incompatibility {
 }
 
 /** What a program may want to tell its user. Upswell does not act on it. */
-export interface Notices {
+export type Notices = {
   /** The running version is below a floor, or the update is a hotfix or a rollback. */
   readonly required?: 'floor' | 'hotfix' | 'rollback'
   /** The newest release cannot run here. */

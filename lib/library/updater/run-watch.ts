@@ -2,14 +2,7 @@ import { noop } from '../../core/base/noop.ts'
 import { CheckSchedule } from './detached.ts'
 import type { ProcessEnd, SessionDeps } from './io.ts'
 import { RunRecord, startUpMs } from './runs.ts'
-import {
-  afterRun,
-  isFailing,
-  isOnTrial,
-  isSuspect,
-  type RunEnd,
-  type UpdaterState
-} from './state.ts'
+import { afterRun, isFailing, isSuspect, type RunEnd, type UpdaterState } from './state.ts'
 
 type Deps = Pick<SessionDeps, 'io' | 'store' | 'options'>
 
@@ -22,7 +15,6 @@ export class RunWatch {
   #isConfirmed = false
   #isClosed = false
   #hasCrashed = false
-  #isTrial = false
   #isLate = false
   /** A signal has told the process to stop, within the last minute. */
   #isStopping = false
@@ -62,7 +54,6 @@ export class RunWatch {
     this.#run = { record, state }
     this.#isConfirmed = false
     this.#hasCrashed = false
-    this.#isTrial = isOnTrial(state)
     this.#isLate = false
     this.#isStopping = false
     io.onExit(store.path(), (end) => this.#onExit(end))
@@ -81,18 +72,11 @@ export class RunWatch {
     this.#isConfirmed = true
   }
 
-  /** Call once the confirmation is stored. */
-  endTrial(): void {
-    this.#isTrial = false
-    this.#watchSignals()
-  }
-
-  /** A listener delays Ctrl-C in a busy program, so it is forced only when the answer matters. */
+  /** A listener delays Ctrl-C in a busy program, so it is forced only after a run that may have crashed. */
   #watchSignals(): void {
     if (this.#run === null || this.#isStopping || this.#isClosed || this.#hasCrashed) return
     const { record, state } = this.#run
     const { io } = this.#deps
-    const matters = (this.#isTrial && this.#schedule === null) || isSuspect(state)
     const onSignal = (): void => {
       record.mark('interrupted')
       this.#isStopping = true
@@ -104,7 +88,7 @@ export class RunWatch {
       })
     }
     this.#stopSignals()
-    this.#stopSignals = io.onInterrupt(onSignal, matters && !this.#isLate)
+    this.#stopSignals = io.onInterrupt(onSignal, isSuspect(state) && !this.#isLate)
   }
 
   close(): void {

@@ -175,7 +175,11 @@ export function afterRun(
   const state = { ...before, starts: 0 }
   const failure = current && ({ release: current.id, cause: 'crash' } as const)
   const isQuit = end === 'interrupted' || end === 'late'
-  if (isTrial && isQuit) return afterInterruption(state, isDetached)
+  if (isTrial && isQuit) return afterInterruption({ ...state, streak: undefined }, isDetached)
+  if (end === 'killed' && !isSuspect(before)) {
+    const vanished = { ...state, streak: { bad: 1, crashes: 1, isUnexplained: true } }
+    return isTrial ? afterInterruption(vanished, isDetached) : { state: vanished, failure: null }
+  }
   // A detached program often exits before it gets to `confirm`.
   const isExcused = isDetached ? end !== 'crash' && end !== 'unconfirmed' : end === 'ok'
   if (isTrial && !isExcused) return { state, failure }
@@ -185,11 +189,6 @@ export function afterRun(
     const after = { ...state, current: hasWorked ? proven : current, streak: undefined }
     return { state: after, failure: null }
   }
-  if (end === 'killed' && !isSuspect(before))
-    return {
-      state: { ...state, streak: { bad: 1, crashes: 1, isUnexplained: true } },
-      failure: null
-    }
   // An unexplained end counts as a crash only if the next run vanishes too.
   const isForgiven = earlier?.isUnexplained === true && end !== 'killed'
   const { bad = 0, crashes = 0 } = isForgiven ? {} : (earlier ?? {})
@@ -205,10 +204,10 @@ export function afterRun(
  * A detached program need not call `confirm`, so Ctrl-C may be its normal end.
  */
 function afterInterruption(before: UpdaterState, isDetached: boolean): Judged {
-  const { current, streak } = before
+  const { current } = before
   if (current === null) return { state: before, failure: null }
-  const interruptions = (current.interruptions ?? 0) + (streak?.isUnexplained === true ? 2 : 1)
-  const state = { ...before, current: { ...current, interruptions }, starts: 0, streak: undefined }
+  const interruptions = (current.interruptions ?? 0) + 1
+  const state = { ...before, current: { ...current, interruptions } }
   const hasFailed = !isDetached && interruptions >= streakMax
   return { state, failure: hasFailed ? { release: current.id, cause: 'crash' } : null }
 }

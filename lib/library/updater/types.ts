@@ -78,6 +78,8 @@ export interface NoticeEvent extends Notices {
 interface AddedToUpdater {
   /** Whether an update is required, or cannot run here, as of the last check. Works offline. */
   notices(): Notices
+  /** Adds a listener for changes of `notices()`. Returns a function that removes it. */
+  onNotice(listener: (event: NoticeEvent) => void): () => void
 }
 
 export interface Updater extends AddedMembers<AddedToUpdater> {
@@ -106,9 +108,9 @@ export interface Updater extends AddedMembers<AddedToUpdater> {
   /** Like `check`, but also downloads an available release, which then becomes `next`. */
   update(options?: UpdateOptions): Promise<CheckResult>
   /** Adds a listener. Returns a function that removes it. */
-  on<T extends (UpdaterEvent | NoticeEvent)['tag']>(
+  on<T extends UpdaterEvent['tag']>(
     tag: T,
-    listener: (event: Extract<UpdaterEvent | NoticeEvent, { readonly tag: T }>) => void
+    listener: (event: Extract<UpdaterEvent, { readonly tag: T }>) => void
   ): () => void
   /** Leaves the network and releases the version's folder. Idempotent. */
   close(): Promise<void>

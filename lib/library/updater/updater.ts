@@ -168,6 +168,10 @@ export class AppUpdater implements Updater {
     return this.#notices
   }
 
+  onNotice(listener: (event: NoticeEvent) => void): () => void {
+    return this.on('notice', listener)
+  }
+
   url(file: string): string {
     return pathToFileURL(join(this.current.path, file)).href
   }
@@ -180,7 +184,6 @@ export class AppUpdater implements Updater {
     try {
       const nowMs = this.#io.clock.wallMs()
       this.#observe(await this.#store.change((state) => afterConfirm(state, id, nowMs)))
-      this.#run.endTrial()
       await this.#store.cleanUp()
     } catch (error) {
       if (!isFolderProblem(error)) throw error

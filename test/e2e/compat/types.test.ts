@@ -72,6 +72,20 @@ const programs: Readonly<Record<string, Program>> = {
       }
       const replacement: typeof import('upswell/updater').openUpdater = async () => double`
   },
+  updaterWrapper: {
+    since: 'b684761',
+    source: `
+      type Updater = import('upswell/updater').Updater
+      type Event = import('upswell/updater').UpdaterEvent
+      declare const inner: Updater
+      class Wrapper implements Pick<Updater, 'on'> {
+        on<T extends Event['tag']>(tag: T, listener: (event: Extract<Event, { readonly tag: T }>) => void) {
+          return inner.on(tag, listener)
+        }
+      }
+      declare const result: import('upswell/updater').CheckResult
+      const logged: Record<string, unknown> = result`
+  },
   nodeLinkDouble: {
     source: `
       const fails = () => Promise.reject(new Error())

@@ -28,12 +28,12 @@ export const updaterMutants: Readonly<Record<string, Mutant>> = {
   },
   'updater-logout': {
     description: 'an interrupted trial fails at once',
-    edits: [[`${updater}/state.js`, 'isTrial && isQuit', 'false']],
+    edits: [[`${updater}/state.js`, 'interruptions >= streakMax', 'true']],
     search: 'quits'
   },
   'updater-quit': {
     description: 'a quit is not heard after a run that has vanished',
-    edits: [[`${updater}/run-watch.js`, '|| isSuspect(state)', '']],
+    edits: [[`${updater}/run-watch.js`, 'isSuspect(state) &&', 'false &&']],
     search: 'quits'
   },
   'updater-retry': {

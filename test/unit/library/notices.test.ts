@@ -78,7 +78,7 @@ test('a running program gets events', async (t) => {
   const program = fleet.programs[0]!
   const listen = (updater: AppUpdater): void => {
     program.onUpdate = () => {}
-    updater.on('notice', (event) => seen.push(`${event.required} ${event.incompatible?.needs}`))
+    updater.onNotice((event) => seen.push(`${event.required} ${event.incompatible?.needs}`))
     updater.on('update', (event) => seen.push(`update ${event.required}`))
   }
   program.onUpdate = listen

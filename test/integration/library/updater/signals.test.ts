@@ -62,7 +62,8 @@ const trials: Record<string, [Run[], string]> = {
     ],
     '2:0 2:1 2:143 2:0'
   ],
-  'a kill still fails it': [[quit('SIGKILL')], '2:SIGKILL 1:0']
+  'a busy program ends at once': [[["console.log('ready'); for (;;);", 'SIGINT']], '2:SIGINT 2:0'],
+  'a second kill fails it': [times(2, quit('SIGKILL')), '2:SIGKILL 2:SIGKILL 1:0']
 }
 
 /** Each has the ends of its runs, and whether a start waits for the network. */
@@ -121,7 +122,9 @@ test('Bare: a handler from bare-signals gets its signal once', socketTimeout, as
   const code = `const { default: Signal } = await import('bare-signals')
     const signal = new Signal('SIGTERM').start()
     signal.on('signal', () => { signal.stop(); setTimeout(() => Bare.exit(7), 100) });`
-  t.is((await play(t, bare, 'staged', [quit('SIGTERM', code), lastRun])).ends, '2:7 2:0')
+  // The updater listens after the first run has vanished.
+  const runs = [quit('SIGTERM'), quit('SIGTERM', code), lastRun]
+  t.is((await play(t, bare, 'staged', runs)).ends, '2:SIGTERM 2:7 2:0')
 })
 
 test(

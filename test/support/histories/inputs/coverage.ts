@@ -199,6 +199,7 @@ export const updaterMembers: Table<keyof Updater> = {
   next: observes,
   url: observes,
   notices: observes,
+  onNotice: observes,
   on: observes,
   confirm: updaters('isHelp'),
   fail: updaters('updater.fail('),
