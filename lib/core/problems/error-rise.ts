@@ -4,8 +4,9 @@ import { unmatchedRoute, type RouteCounts } from '../records/measurement.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
 import { blockMs, recordSample, surveyOf, type History } from '../rollout/analysis/baseline.ts'
 import { isUserRoute } from '../rollout/analysis/routes.ts'
-import { emptySample, requestsOf, type Sample } from '../rollout/analysis/sample.ts'
+import { emptyRoute, emptySample, requestsOf, type Sample } from '../rollout/analysis/sample.ts'
 import {
+  endLimits,
   isAbove,
   minRise,
   outageShare,
@@ -90,7 +91,21 @@ function recordPast(past: History, { sample, requests, failed, fromMs, toMs }: W
 
 function usualOf(past: History): Sample {
   const { usual } = surveyOf(past, anyVersion)
-  return usual.errors >= outageShare * usual.requests ? emptySample : usual
+  if (usual.errors >= outageShare * usual.requests) return emptySample
+  const routes = [...usual.routes].filter(([name, route]) => {
+    const { failed, requests } = toCounts(route)
+    return failed < outageShare * requests || !isNewRoute(past, name, requests / usual.requests)
+  })
+  return { ...usual, routes: new Map(routes) }
+}
+
+/** Whether the route was missing at first, so that it is no usual failure if it has failed ever since. */
+function isNewRoute(past: History, name: string, share: number): boolean {
+  const first = past.findIndex(
+    ({ sample }) => requestsOf(sample.routes.get(name) ?? emptyRoute) > 0
+  )
+  const earlier = past.slice(0, Math.max(0, first)).map(({ sample }) => countsOf(sample))
+  return share * sum(earlier).requests >= endLimits.evidence
 }
 
 /** Leaves out health checks, which would dilute the failures of a quiet service. */

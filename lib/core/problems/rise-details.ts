@@ -2,7 +2,7 @@
 import { PPM, SECOND } from '../base/units.ts'
 import type { RouteChange } from '../records/diagnosis.ts'
 import type { Sample } from '../rollout/analysis/sample.ts'
-import { endLimits, outageShare } from '../rollout/analysis/usual.ts'
+import { endLimits } from '../rollout/analysis/usual.ts'
 import { countsOf, routeCountsOf, type Counts, type ErrorWatch, type Span } from './error-rise.ts'
 
 type Rise = NonNullable<ErrorWatch['rise']>
@@ -147,21 +147,9 @@ function outcomeOf({ outcome }: Rise): Outcome {
   return outcome === 'unanswered' ? 'unanswered' : 'failed'
 }
 
-/** If no route is worse than usual, the rise comes from one that has failed ever since it appeared. */
+/** A route's new figure counts from its first failure, so that the time before does not dilute it. */
 function risenRoutes(watch: ErrorWatch, rise: Rise): RiseDetails['routes'] {
   const usual = routeCountsOf(watch.usual)
-  const worse = routesAbove(usual, watch, rise)
-  if (worse.length > 0) return worse
-  const working = [...usual].filter(([, { failed, requests }]) => failed < outageShare * requests)
-  return routesAbove(new Map(working), watch, rise)
-}
-
-/** A route's new figure counts from its first failure, so that the time before does not dilute it. */
-function routesAbove(
-  usual: ReadonlyMap<string, Counts>,
-  watch: ErrorWatch,
-  rise: Rise
-): RiseDetails['routes'] {
   const outcome = outcomeOf(rise)
   const since = new Map<string, Counts>()
   for (const [name, counts] of watch.windows.flatMap(({ sample }) => [...routeCountsOf(sample)]))

@@ -62,6 +62,13 @@ test('a route that has always failed is not taken for the cause', (t) => {
   t.is(describeRoute(node.view.risenRoute), 'errors on POST /pay (0 → 100 %)')
 })
 
+test('a route that has failed ever since it appeared does not become usual within the hour', (t) => {
+  const broken = { ...well, 'GET /new': failing(10) }
+  const { view } = usual().serve('two', broken, 40 * MINUTE)
+  t.alike([view.lastRise, view.risenRoute?.name], ['failing', 'GET /new'])
+  t.is(usual(broken).serve('two', broken, 40 * MINUTE).watch.rise, null, 'it has always been there')
+})
+
 test('the end of a rise shows in its next window, and its return too', (t) => {
   const node = usual().serve('one', payFails, MINUTE)
   const seen = [well, well, payFails].map((routes) => {
