@@ -27,20 +27,34 @@ export function leadingRows(
   if (open.length === 0) return problemRows(problems, options)
   const warnings = problems.filter(({ severity }) => severity !== 'critical')
   const critical = problems.filter(({ severity }) => severity === 'critical')
-  const offered = open.flatMap(({ outlook }) => outlook.remedies.map(({ command }) => command))
-  const known = distinctProblems(warnings).flatMap((problem) =>
-    problem.remedies.flatMap((one) => (offered.includes(one.command) ? remedyId(problem, one) : []))
-  )
   return [
     ...problemRows(critical, options),
     ...open.flatMap(({ channel, outlook }) =>
       outlookRows(outlook, options.hasChannels ? `channel ${channel}: ` : '', options.fleet)
     ),
-    ...problemRows(warnings, { ...options, known: new Set(known) })
+    ...problemRows(warnings, { ...options, known: offeredBy(rollouts, problems) })
   ]
 }
 
-export function outlookRows({ text, remedies }: Outlook, lead = '', fleet?: KnownNodes): Row[] {
+/** The `remedyId` of each command of a warning that an outlook already has. */
+export function offeredBy(
+  rollouts: readonly ChannelOutlook[],
+  problems: readonly Problem[]
+): ReadonlySet<string> {
+  const offered = rollouts.flatMap(
+    ({ outlook }) => outlook?.remedies.map((one) => one.command) ?? []
+  )
+  const warnings = distinctProblems(problems).filter(({ severity }) => severity !== 'critical')
+  return new Set(
+    warnings.flatMap((problem) =>
+      problem.remedies.flatMap((one) =>
+        offered.includes(one.command) ? remedyId(problem, one) : []
+      )
+    )
+  )
+}
+
+function outlookRows({ text, remedies }: Outlook, lead = '', fleet?: KnownNodes): Row[] {
   const commands = remedies.map((remedy, index): Row => {
     const command = fleet ? withNodeName(remedy, fleet) : remedy.command
     return ['', escapeText(`  ${index > 0 ? 'or, ' : ''}${remedy.purpose}, run: ${command}`)]

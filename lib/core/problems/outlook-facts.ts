@@ -2,6 +2,7 @@
 import { listFirst } from '../base/format-text.ts'
 import type { NodePace } from '../records/node-pace.ts'
 import type { RolloutView } from '../rollout/state/decision.ts'
+import { listNodes, type NamedNodes } from '../rollout/state/node-names.ts'
 import type { NodeFacts } from './facts.ts'
 import type { Problem } from './types.ts'
 
@@ -32,13 +33,37 @@ export interface OutlookFacts {
   readonly awaitedMembers?: string | null
 }
 
-export const namedMax = 3
+const namedMax = 3
 
 export function namesOf(nodes: readonly Pick<NodeFacts, 'name'>[]): string {
   return listFirst(
     nodes.map(({ name }) => name),
     namedMax
   )
+}
+
+/** By the names in their reports, as the problems call them. */
+export function nameListed({ nodes }: OutlookFacts, listed: NamedNodes): string {
+  const names = listed.names.map(
+    (name, index) => nodes.find(({ key }) => key === listed.keys[index])?.name ?? name
+  )
+  return listNodes({ ...listed, names }, namedMax)
+}
+
+/** Whether only its operator can let the node install a release. */
+export function awaitsOperator({ state, reason, faults }: NodeFacts): boolean {
+  if (faults?.disk !== undefined || (state === 'waiting' && reason?.code === 'space')) return true
+  return state === 'held' && reason?.code !== 'age'
+}
+
+/** The canaries whose results are awaited, if each has left the release and awaits its operator. */
+export function heldCanaries({ view, nodes, release }: OutlookFacts): readonly NodeFacts[] {
+  const { action, keys = [], count } = view.awaitedNodes ?? {}
+  if (action !== 'report' && action !== 'retry') return []
+  const held = nodes.filter(
+    (node) => keys.includes(node.key) && node.release !== release && awaitsOperator(node)
+  )
+  return held.length === count ? held : []
 }
 
 /** The release's problems of these kinds, worst first. */

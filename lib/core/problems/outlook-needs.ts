@@ -1,10 +1,11 @@
 /** The cases in which a rollout does not complete unless a person acts. The first that applies counts. */
 import { isBusy } from '../cutover/guard/wait-text.ts'
-import { listNodes } from '../rollout/state/node-names.ts'
 import { blamesTarget, graceMs, type NodeFacts } from './facts.ts'
 import {
+  awaitsOperator,
   heldBy,
-  namedMax,
+  heldCanaries,
+  nameListed,
   namesOf,
   presentOutage,
   problemsWith,
@@ -27,7 +28,10 @@ export function findNeed(facts: OutlookFacts): Need | null {
   const held = suspension(facts) ?? openFailures(facts) ?? finding(facts) ?? approval(facts)
   if (held !== null || facts.isPlanned) return held
   return (
-    blockedGroup(facts) ?? heldNodes(facts) ?? (facts.state === 'stalled' ? stall(facts) : null)
+    wrongVariables(facts) ??
+    blockedGroup(facts) ??
+    heldNodes(facts) ??
+    (facts.state === 'stalled' ? stall(facts) : null)
   )
 }
 
@@ -79,7 +83,7 @@ function endedBadly(facts: OutlookFacts): Need | null {
   }
   if (state !== 'halted') return null
   if (view.obstacle?.kind === 'lost') {
-    const text = `its canaries ${listNodes(view.obstacle.nodes, namedMax)} stopped answering after they installed it`
+    const text = `its canaries ${nameListed(facts, view.obstacle.nodes)} stopped answering after they installed it`
     const again = remedy('if the release is not the cause', { kind: 'resume', release })
     return { cause: 'lost', text, remedies: [showNodes, again, abort(facts)] }
   }
@@ -93,8 +97,10 @@ function endedBadly(facts: OutlookFacts): Need | null {
   return { cause: 'failed', text: failedText(facts), remedies }
 }
 
-function suspension({ view: { obstacle }, release }: OutlookFacts): Need | null {
+function suspension({ view: { obstacle }, release, nodes }: OutlookFacts): Need | null {
   if (obstacle?.kind === 'pause') {
+    const isDone = (node: NodeFacts): boolean => node.release === release || awaitsOperator(node)
+    if (obstacle.isLastStep && nodes.every(isDone)) return null
     const remedies = [remedy('to end the pause', { kind: 'resume', release })]
     return { cause: 'paused', text: 'someone has paused its rollout', remedies }
   }
@@ -130,7 +136,7 @@ function finding(facts: OutlookFacts): Need | null {
   const names = namesOf(problems.flatMap(({ kind, node }) => (kind === first.kind && node) || []))
   const { remedies } = first
   if (first.kind === 'canary') {
-    const text = `other members have been unavailable since the canary ${names} installed it`
+    const text = `other members have been unavailable since ${names} installed it`
     return { cause: 'members', text, remedies }
   }
   const text = `it measures worse on ${names}, and only a person can tell whether that is intended`
@@ -141,6 +147,17 @@ function approval(facts: OutlookFacts): Need | null {
   if (facts.view.obstacle?.kind !== 'widen') return null
   const text = 'its rollout needs an approval before more nodes install it'
   return { cause: 'approval', text, remedies: [widen(facts, 'to go on'), abort(facts)] }
+}
+
+/** Variables that break both versions look like an outage. Only those on trial go away by themselves. */
+function wrongVariables(facts: OutlookFacts): Need | null {
+  const undo = facts.problems
+    .flatMap(({ severity, remedies }) => (severity === 'critical' ? remedies : []))
+    .find((one) => one.kind === 'undo-variables' && !one.isForced)
+  const outage = presentOutage(facts)
+  if (undo === undefined || outage === undefined) return null
+  const text = 'no version has worked since the last change of variables'
+  return { cause: 'variables', text, remedies: [undo, inspect([outage])] }
 }
 
 /** A member that is away for a short time is probably restarting. */
@@ -158,23 +175,29 @@ function blockedGroup({ nodes, problems, release }: OutlookFacts): Need | null {
   return null
 }
 
-function awaitsOperator({ state, reason }: NodeFacts): boolean {
-  const isAsked = state === 'waiting' && ['consent', 'space'].includes(reason?.code ?? '')
-  return isAsked || (state === 'held' && reason?.code !== 'age')
+/**
+ * Once the release has passed somewhere, the rollout completes without such nodes. It also skips a
+ * canary in the end, unless that one owes a second attempt.
+ */
+function awaitedOperators(facts: OutlookFacts): readonly NodeFacts[] {
+  const { view, nodes, release } = facts
+  const canaries = heldCanaries(facts)
+  if (canaries.length > 0 && view.awaitedNodes?.action === 'retry') return canaries
+  if (view.good > 0 || nodes.some((node) => node.release === release)) return []
+  return canaries.length > 0 && nodes.every(awaitsOperator)
+    ? canaries
+    : heldBy(facts, awaitsOperator)
 }
 
-/** Once the release has passed somewhere, the rollout completes without such nodes. */
 function heldNodes(facts: OutlookFacts): Need | null {
-  const { view, nodes, release } = facts
-  const hasBegun = view.good > 0 || nodes.some((node) => node.release === release)
-  const held = hasBegun ? [] : heldBy(facts, awaitsOperator)
+  const held = awaitedOperators(facts)
   const [first] = held
   if (first === undefined) return null
   const purpose = `to see what ${first.name} waits for, on that server`
   const look = first.kind === 'library' ? showNodes : remedy(purpose, { kind: 'node-why' })
   const isHold = first.kind === 'daemon' && first.reason?.code === 'hold'
   const unhold = remedy(`to let ${first.name} install it, on that server`, { kind: 'node-unhold' })
-  const text = `no node installs it until the operator of ${namesOf(held)} acts`
+  const text = `it waits for the operator of ${namesOf(held)}`
   return { cause: 'operator', text, remedies: isHold ? [unhold, look] : [look] }
 }
 
@@ -192,12 +215,12 @@ function stall(facts: OutlookFacts): Need {
   }
   const goOn = widen(facts, 'to go on without a result')
   if (view.obstacle?.kind === 'unpassed') {
-    const text = `the members ${listNodes(view.obstacle.nodes, namedMax)} have started it, and none has passed`
+    const text = `the members ${nameListed(facts, view.obstacle.nodes)} have started it, and none has passed`
     return { cause: 'unpassed', text, remedies: [showNodes, stop, goOn] }
   }
   const rise = awaitedRise(facts)
   if (rise !== null) {
-    const text = `${rise.name} has not risen on the canary ${rise.node}`
+    const text = `${rise.name} has not risen on ${rise.node}`
     return { cause: 'reading', text, remedies: [showNodes, stop, goOn] }
   }
   const waiting = nodes.filter((node) => node.target === release)

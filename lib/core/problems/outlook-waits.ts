@@ -1,10 +1,11 @@
 /** Says what a rollout that needs no person is waiting for. */
 import { isBusy } from '../cutover/guard/wait-text.ts'
-import { listNodes } from '../rollout/state/node-names.ts'
 import type { NodeFacts } from './facts.ts'
 import {
+  awaitsOperator,
   heldBy,
-  namedMax,
+  heldCanaries,
+  nameListed,
   namesOf,
   presentOutage,
   problemsWith,
@@ -27,13 +28,16 @@ export function findWait(facts: OutlookFacts): Wait {
   if (obstacle?.kind === 'condition')
     return { cause: 'condition', text: `it has to wait (${obstacle.text})` }
   if (facts.isPlanned) return waitFor('planned', 'its planned switch, such as at a block height')
+  const held = heldCanaries(facts)
+  if (held.length > 0)
+    return waitFor('operator', `the operator of ${namesOf(held)}, but for a few hours at most`)
   if (presentOutage(facts) !== undefined) return waitFor('outage', 'the outage to end')
   const retry = findRetry(facts)
   if (retry !== null) return retry
   const rise = awaitedRise(facts)
-  if (rise !== null) return waitFor('reading', `${rise.name} to rise on the canary ${rise.node}`)
+  if (rise !== null) return waitFor('reading', `${rise.name} to rise on ${rise.node}`)
   if (obstacle?.kind === 'unpassed' || obstacle?.kind === 'finding') {
-    const names = listNodes(obstacle.nodes, namedMax)
+    const names = nameListed(facts, obstacle.nodes)
     const some = obstacle.kind === 'unpassed' && obstacle.nodes.count > 1 ? 'one of ' : ''
     return waitFor('unpassed', `${some}${names} to pass it, before more nodes install it`)
   }
@@ -54,13 +58,12 @@ export function awaitedRise({ nodes, release }: OutlookFacts) {
   return null
 }
 
-/** A node that has blamed the release makes no further attempt. */
 function findRetry(facts: OutlookFacts): Wait | null {
-  const nodes = problemsWith(facts, 'regression').flatMap(({ node }) => node ?? [])
-  if (nodes.length > 0) return waitFor('verdict', `the verdict of the canary ${namesOf(nodes)}`)
+  const doubting = problemsWith(facts, 'regression').map(({ node }) => node?.key)
+  const nodes = facts.nodes.filter((node) => doubting.includes(node.key) && !awaitsOperator(node))
   const { awaitedNodes } = facts.view
-  if (awaitedNodes?.action !== 'retry') return null
-  return waitFor('verdict', `the verdict of the canary ${listNodes(awaitedNodes, namedMax)}`)
+  const names = awaitedNodes?.action === 'retry' ? nameListed(facts, awaitedNodes) : namesOf(nodes)
+  return names === '' ? null : waitFor('verdict', `${names} to find out whether it is at fault`)
 }
 
 /** What a node waits for that only it can time, if anything. */
@@ -79,10 +82,11 @@ const steps = {
   recover: 'become able to run it'
 } as const
 
-function describeNextStep({ state, view, nodes }: OutlookFacts): string {
+function describeNextStep(facts: OutlookFacts): string {
+  const { state, view, nodes } = facts
   const { awaitedNodes, canaries } = view
   if (awaitedNodes !== undefined)
-    return `${listNodes(awaitedNodes, namedMax)} to ${steps[awaitedNodes.action]}`
+    return `${nameListed(facts, awaitedNodes)} to ${steps[awaitedNodes.action]}`
   if (nodes.length === 0) return 'a node to connect'
   if (state === 'installing') return 'the nodes to install it'
   if (state === 'shadow') return 'a node to test it without traffic'

@@ -3,7 +3,7 @@
  * person. The texts need no term beyond release, node, member, follower, channel, rollout, canary,
  * in service, outage and problem. No decision of a node depends on it.
  */
-import { blamesTarget, type ChannelFacts } from './facts.ts'
+import { blamesTarget, type ChannelFacts, type NodeFacts } from './facts.ts'
 import { problemsWith, type OutlookFacts } from './outlook-facts.ts'
 import { findNeed } from './outlook-needs.ts'
 import { findWait } from './outlook-waits.ts'
@@ -58,9 +58,14 @@ function isSuspected(facts: OutlookFacts): boolean {
     view.failures > 0 ||
     view.obstacle?.kind === 'finding' ||
     view.obstacle?.kind === 'unpassed' ||
-    nodes.some((node) => node.target === release && blamesTarget(node)) ||
+    nodes.some((node) => node.target === release && hasLeftIt(node)) ||
     facts.problems.some((one) => one.release === release && one.kind !== 'check')
   )
+}
+
+/** An operator who rolls a node back has probably seen something, and the node then lists no problem. */
+function hasLeftIt(node: NodeFacts): boolean {
+  return blamesTarget(node) || node.reason?.code === 'operator'
 }
 
 function withoutSpreadFirst(facts: OutlookFacts, remedies: readonly Remedy[]): readonly Remedy[] {

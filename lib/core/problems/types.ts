@@ -56,6 +56,7 @@ export type NeedCause =
   | 'number'
   | 'paused'
   | 'trust'
+  | 'variables'
   | 'question'
   | 'approval'
   | 'members'
@@ -77,6 +78,7 @@ export type WaitCause =
   | 'reading'
   | 'unpassed'
   | 'members'
+  | 'operator'
   | 'time'
 
 /** Whether a rollout that is not complete goes on by itself. */

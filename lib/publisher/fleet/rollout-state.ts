@@ -412,7 +412,8 @@ function delayClauses(
   const held = state === 'hold' ? describeNodes('it waits for', heldNodes(rollout)) : null
   const members = awaitedMembers(rollout)
   const limited = members && `under handover.maxUnavailable, it waits for ${members}`
-  const obstacle = held ?? describeRetry(rollout) ?? limited
+  const retry = state === 'pending-halt' ? null : describeRetry(rollout)
+  const obstacle = held ?? retry ?? limited
   // Nodes that had withdrawn go on before their reports show that.
   if (state === 'filling' && rollout.view.phase === 'stalled' && awaitedNodes?.action === 'recover')
     return clauses('note', obstacle)

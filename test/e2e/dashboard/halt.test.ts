@@ -65,7 +65,9 @@ test('the views follow a fleet through a halt', options, async (t) => {
   const bad = await writeAppRelease(testbed, '2.0.0')
   await appendFile(join(bad.folder, 'server.js'), 'console.error("db-password"); process.exit(3)')
   const release = await ceremony.release(bad, { plan: failingPlan, seeds: 1, patches: false })
-  await verdict(/2\.0\.0 was halted after it failed on web-\d.*exit status 3/)
+  await verdict('2.0.0 was halted.')
+  const outlook = await page.getByRole('region', { name: 'Outlook' }).innerText()
+  t.ok(/^2\.0\.0 needs a person: it failed on web-\d.*Recommended, /s.test(outlook), outlook)
   await until(fleet, 'the halt', () =>
     fleet.members.every((member) => phaseOf(member, release) === 'halted')
   )
@@ -82,6 +84,7 @@ test('the views follow a fleet through a halt', options, async (t) => {
     ofReleases().map(({ event, label }) => `${event} ${label}`),
     ['completed 1.0.0', 'halted 2.0.0']
   )
+  t.is(ofReleases()[1]?.outlook?.needsPerson, true)
   await until(fleet, 'the list in the webhook', () => webhook.events.some((one) => one.problems))
 
   // These commands join after the halt, in the home of the running seeder.

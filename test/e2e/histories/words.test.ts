@@ -1,6 +1,7 @@
 /** A sample of `npm run suite -- outages --words`, and the incidents in which the words were once untrue. */
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { withoutOutlook } from '../../support/histories/words/outlook-checker.ts'
 import type { WordsHistory } from '../../support/histories/words/types.ts'
 import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
 
@@ -30,11 +31,14 @@ const outage: WordsHistory = {
   actionsFrom: 'steps'
 }
 
-/** The first line of each screen of `ota-publish status`, and all of the trace. */
+/** The first line of each screen of `ota-publish status`, apart from the outlook, and all of the trace. */
 async function read(changes: Partial<WordsHistory>) {
   const { violation, trace } = await playWords({ ...outage, ...changes }, { logsScreens: true })
   const screens = trace.filter((entry) => entry.includes('$ ota-publish status\n'))
-  const firstLines = screens.map((screen) => screen.split('\n')[1]!.trim().replace(/ +/g, ' '))
+  const firstLines = screens.map((screen) => {
+    const lines = screen.split('\n').map((line) => line.slice(17))
+    return withoutOutlook({ lines })[1]!.replace(/ +/g, ' ')
+  })
   const says = (pattern: RegExp): boolean => firstLines.some((line) => pattern.test(line))
   return { violation, says, text: trace.join('\n') }
 }

@@ -12,6 +12,7 @@ import { outageMutants } from './outage-mutants.ts'
 import { updaterMutants } from './updater-mutants.ts'
 import { variableMutants } from './variable-mutants.ts'
 import { wordMutants } from './word-mutants.ts'
+import { outlookMutants } from './outlook-mutants.ts'
 import { paceMutants } from './pace-mutants.ts'
 import { proofMutants } from './proof-mutants.ts'
 import { networkMutants } from './network-mutants.ts'
@@ -192,6 +193,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   ...incidentMutants,
   ...machineMutants,
   ...wordMutants,
+  ...outlookMutants,
   ...formatMutants,
   'lost-unlisted': {
     description: 'the list of problems omits a server that has vanished',

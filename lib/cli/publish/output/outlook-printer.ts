@@ -3,7 +3,7 @@ import { isOtherChannel } from '../../../core/problems/name-nodes.ts'
 import type { Problem } from '../../../core/problems/types.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import type { NodeList } from '../../../publisher/fleet/types.ts'
-import { leadingRows, type ChannelOutlook } from '../../shared/outlook-rows.ts'
+import { leadingRows, offeredBy, type ChannelOutlook } from '../../shared/outlook-rows.ts'
 import type { Output } from '../../shared/output.ts'
 import { ProblemPrinter } from './problem-printer.ts'
 
@@ -42,7 +42,7 @@ export class OutlookPrinter {
     if (isCritical) this.#problems.print(problems, fleet)
     if (!this.#out.options.json)
       this.#out.result('outlook', {}, this.lines({ problems: [], rollouts: news, fleet }))
-    if (!isCritical) this.#problems.print(problems, fleet)
+    if (!isCritical) this.#problems.print(problems, fleet, offeredBy(rollouts, problems))
   }
 }
 

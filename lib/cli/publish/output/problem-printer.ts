@@ -32,13 +32,22 @@ export class ProblemPrinter {
       trustState?.().releases.some(({ body }) => isOtherChannel(body.channel))
   }
 
-  #lines(problems: readonly Problem[], fleet: KnownNodes | undefined): readonly string[] {
-    const lines = problemLines(problems, this.#hasChannels(), { fleet, known: this.#remedies })
+  #lines(
+    problems: readonly Problem[],
+    fleet: KnownNodes | undefined,
+    offered: Iterable<string>
+  ): readonly string[] {
+    const known = new Set([...this.#remedies, ...offered])
+    const lines = problemLines(problems, this.#hasChannels(), { fleet, known })
     return lines.map((line) => this.#out.completeHints(line))
   }
 
-  /** With `--json`, every change prints the whole list. */
-  print(problems: readonly Problem[], fleet?: KnownNodes & { readonly atMs?: number }): void {
+  /** With `--json`, every change prints the whole list. `offered` are the ids of commands to leave out. */
+  print(
+    problems: readonly Problem[],
+    fleet?: KnownNodes & { readonly atMs?: number },
+    offered: Iterable<string> = []
+  ): void {
     const before = this.#printed
     const changed = problems.filter((problem) => this.#hasChangedMuch(problem))
     const added = problems.filter((problem) => !before.has(identify(problem)))
@@ -51,7 +60,7 @@ export class ProblemPrinter {
     const news = problems.filter(
       (one) => changed.includes(one) || (added.includes(one) && this.#isNews(one))
     )
-    const text = isEnd ? endText : this.#lines(news, fleet)
+    const text = isEnd ? endText : this.#lines(news, fleet, offered)
     this.#out.result('problems', { problems }, text)
     this.#shares = new Map(
       problems.flatMap((one) => {

@@ -25,11 +25,11 @@ export function findObstacle(
   }
   if (!isUnderWay(run)) return null
   const queue = rulesOf(context).progress === 'by-node' ? smallPlanProgress(context, run) : null
-  // A queue whose last node has begun completes in spite of a pause.
   const isLastStep =
     queue !== null &&
     queue.required.length + queue.retrying.length === 0 &&
     queue.good.length + queue.inFlight.length > 0
+  if (context.facts.paused) return { kind: 'pause', isLastStep }
   const suspension = isLastStep ? null : findSuspension(context)
   if (suspension !== null) return suspension
   // A second attempt that passes ends the hold of a queue.
@@ -43,10 +43,9 @@ export function findObstacle(
 }
 
 function findSuspension(context: RolloutContext): Obstacle | null {
-  const { input, facts } = context
+  const { input } = context
   const cause = suspensionCause(context)
   if (cause === null) return null
-  if (facts.paused) return { kind: 'pause' }
   if (isTrustExpired(input.trustState, input.nowMs)) return { kind: 'trust' }
   return { kind: 'condition', text: cause.text }
 }

@@ -102,7 +102,8 @@ export interface WaysOut {
 /**
  * What keeps a rollout from advancing:
  *
- * - `pause`, `trust`: the signers have paused it, or the trust has expired.
+ * - `pause`: the signers have paused it. A queue whose last node has begun can complete all the same.
+ * - `trust`: the trust has expired.
  * - `condition`: a brake, its start time, or an approval by others than the signers.
  * - `widen`: the plan asks the signers before its next stage.
  * - `failures`: they hold the rollout of an open network.
@@ -111,7 +112,8 @@ export interface WaysOut {
  * - `lost`: it halts because these canaries have vanished.
  */
 export type Obstacle =
-  | { readonly kind: 'pause' | 'trust' | 'widen' }
+  | { readonly kind: 'trust' | 'widen' }
+  | { readonly kind: 'pause'; readonly isLastStep: boolean }
   | { readonly kind: 'condition'; readonly text: string }
   | ({ readonly kind: 'failures' } & WaysOut)
   | { readonly kind: 'finding' | 'unpassed' | 'lost'; readonly nodes: NamedNodes }

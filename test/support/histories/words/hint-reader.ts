@@ -194,8 +194,11 @@ export class HintReader {
     if (action === 'abort')
       for (const node of nodes.filter(({ app }) => app.pointer?.release === release.name))
         this.#expect(hint, beginMs, () => hasLeft(node, release.name, fromMs))
-    else if (others.length > 0)
-      this.#expect(hint, beginMs, () => others.some((node) => hasBegun(node, release, fromMs)))
+    else if (others.length > 0) {
+      // After a pause, the others still wait for the canary that had begun.
+      const next = hint.line.includes('to end the pause') ? this.#world.online : others
+      this.#expect(hint, beginMs, () => next.some((node) => hasBegun(node, release, fromMs)))
+    }
   }
 
   async #rollBack(hint: Hint): Promise<void> {

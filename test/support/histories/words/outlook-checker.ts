@@ -8,14 +8,15 @@
  * - `person`: if it is said to need a person, it does not complete until someone acts or the cause ends.
  * - `spread`: the recommended command does not spread a release that a node has found worse.
  */
-import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
+import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
+import type { Secret } from './secret.ts'
 import type { NodeTruth } from './truth.ts'
 import type { Server } from '../server.ts'
 import type { Screen, WordsWorld } from './types.ts'
 
 const outlookLine = /^outlook +(\S+) (goes on by itself|needs a person): (.+)/
 const openRollout =
-  /^rollout +\S+(?: +[a-z\d]{8})? +(?!completed|aborted|ended|no rollout|\w{8} )\w/
+  /^rollout +\S+(?: +[a-z\d]{8})? +(?!completed|aborted|ended|unknown|no rollout|\w{8} )\w/
 const specialTerms =
   /\b(?:stage|stall|halt|h[eo]ld|block(?! height)|bak(?:e|ing)|fill|brake|widen|signer|quarantin|shadow|trial)/
 const spreads = /ota-publish (?:widen|resume|revoke)|ota-node (?:apply|unhold)/
@@ -24,6 +25,8 @@ const spreads = /ota-publish (?:widen|resume|revoke)|ota-node (?:apply|unhold)/
 const knownMs = 30 * SECOND
 /** Longer than a canary without traffic is watched, which is the longest step without an event. */
 const quietMs = 20 * MINUTE
+
+type SecretWorld = WordsWorld & { readonly secret: Secret | null }
 
 interface Claim {
   readonly screen: Screen
@@ -34,14 +37,14 @@ interface Claim {
 }
 
 /** The screen's lines without the outlook and its commands. */
-export function withoutOutlook({ lines }: Screen): readonly string[] {
+export function withoutOutlook({ lines }: Pick<Screen, 'lines'>): readonly string[] {
   const start = lines.findIndex((line) => outlookLine.test(line))
   const end = lines.findIndex((line, index) => index > start && !line.startsWith(' '))
   return start < 0 ? lines : lines.filter((_, index) => index < start || (end >= 0 && index >= end))
 }
 
 export class OutlookChecker {
-  readonly #world: WordsWorld
+  readonly #world: SecretWorld
   readonly #truthOf: (node: Server) => NodeTruth
   /** What each screen says now. */
   readonly #claims = new Map<string, Claim>()
@@ -53,7 +56,7 @@ export class OutlookChecker {
   #changedMs = 0
   #movedMs = 0
 
-  constructor(world: WordsWorld, truthOf: (node: Server) => NodeTruth) {
+  constructor(world: SecretWorld, truthOf: (node: Server) => NodeTruth) {
     this.#world = world
     this.#truthOf = truthOf
   }
@@ -103,7 +106,7 @@ export class OutlookChecker {
     if (this.#lasts(`stop ${id}`, stop !== null))
       this.#world.fail('by-itself', screen, `${stop}: ${line}`)
     const stillMs = nowMs - Math.max(this.#movedMs, this.#changedMs, claim.sinceMs)
-    if (!needsPerson && !this.#isExcused && stillMs > quietMs)
+    if (!needsPerson && !this.#isExcused && stillMs > this.#quietMsOf(claim))
       this.#world.fail('by-itself', screen, `nothing happens: ${line}`)
   }
 
@@ -121,8 +124,12 @@ export class OutlookChecker {
   }
 
   #noteSituation(): void {
-    const { isDown, machines } = this.#world
-    const situation = [isDown, ...machines.map(({ node }) => node === null)].join()
+    const { isDown, machines, secret } = this.#world
+    const situation = [
+      isDown,
+      secret?.changes.length,
+      ...machines.map(({ node }) => node === null)
+    ].join()
     if (situation !== this.#situation) this.onChange()
     this.#situation = situation
   }
@@ -136,15 +143,22 @@ export class OutlookChecker {
 
   /** What keeps the release from completing until a person acts, or null. */
   #whyStopped(label: string): string | null {
-    const { checker, nodes } = this.#world
+    const { checker, online } = this.#world
     const release = checker.releases.at(-1)!
     if (label !== `${release.seq}.0.0`) return null
     if (release.isHalted) return 'it is halted'
-    const lacking = nodes.filter(({ app }) => app.pointer?.release !== release.name)
-    const isNeeded = (node: Server): boolean =>
-      node.node !== null && !node.isHeld && !node.app.isDiskFull && !this.#world.rejecting.has(node)
-    if (release.isPaused && lacking.some(isNeeded)) return 'it is paused'
-    return null
+    const lacking = online.filter(({ app }) => app.pointer?.release !== release.name)
+    return release.isPaused && lacking.some((node) => !this.#isHeld(node)) ? 'it is paused' : null
+  }
+
+  #isHeld(node: Server): boolean {
+    return node.isHeld || node.app.isDiskFull || this.#world.rejecting.has(node)
+  }
+
+  /** How long nothing may happen. A canary that its operator holds back is skipped after hours. */
+  #quietMsOf({ line }: Claim): number {
+    const isHeld = this.#world.online.some((node) => this.#isHeld(node))
+    return isHeld && line.includes('for a few hours at most') ? 3 * HOUR : quietMs
   }
 
   #isFoundWorse(label: string): boolean {

@@ -12,6 +12,7 @@ import { keyring } from '../variables-wiring.ts'
 import { withDatedEvents } from './dated-events.ts'
 import { EvidenceChecker } from './evidence-checker.ts'
 import { HintReader, refusalOf } from './hint-reader.ts'
+import { OutlookChecker } from './outlook-checker.ts'
 import { Screens } from './screens.ts'
 import { Secret } from './secret.ts'
 import {
@@ -86,6 +87,7 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
   logsScreens = false
   lastEventMs = 0
   readonly #reader: HintReader = new HintReader(this)
+  readonly #outlooks = new OutlookChecker(this, (node) => this.words.truthOf(node))
   readonly #logged = new Map<string, string>()
   #readMs = 0
   #edgeMs = -Infinity
@@ -106,7 +108,8 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
 
   get isOver(): boolean {
     const sinceMs = Math.max(this.lastEventMs, this.endMs ?? 0)
-    return this.network.nowMs > sinceMs + aftermathMs && !this.#reader.isWaiting
+    const isWaiting = this.#reader.isWaiting || this.#outlooks.isWaiting
+    return this.network.nowMs > sinceMs + aftermathMs && !isWaiting
   }
 
   fail(rule: string, { command, node }: Screen, text: string): void {
@@ -165,6 +168,7 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
     const seq = this.seqOf(facts['release'])
     if (seq > 1 && event !== 'guards') this.lastEventMs = this.network.nowMs
     this.words.onEvent(server, seq, event, facts)
+    this.#outlooks.onEvent(seq, event)
   }
 
   override async passUntil(isDone: () => boolean, ms: number): Promise<void> {
@@ -212,7 +216,9 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
   /** The screens are still read while a command runs, but nobody follows a hint. */
   async #alone(command: () => Promise<void>): Promise<void> {
     this.#isActing = true
+    this.#outlooks.onChange()
     await command()
+    this.#outlooks.onChange()
     this.#isActing = false
     this.lastEventMs = this.network.nowMs
   }
@@ -223,6 +229,7 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
     if (this.logsScreens) for (const screen of screens) this.#logScreen(screen)
     for (const screen of screens) this.words.check(screen)
     for (const screen of screens) this.evidence.check(screen)
+    for (const screen of screens) this.#outlooks.check(screen)
     await this.evidence.follow(screens)
     const hint = this.#reader.read(screens)
     if (hint !== undefined && !this.#isActing) await this.#alone(() => this.#reader.run(hint))

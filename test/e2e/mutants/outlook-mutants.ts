@@ -1,0 +1,38 @@
+/** Faults in the outlook of a rollout, one or more for each rule of `outlook-checker.ts`. */
+import type { Mutant } from './mutant.ts'
+
+const problems = 'core/problems'
+
+const mutant = (description: string, ...edits: Mutant['edits']): Mutant => ({
+  description,
+  edits,
+  search: 'words'
+})
+
+export const outlookMutants: Readonly<Record<string, Mutant>> = {
+  'outlook-after-warning': mutant(
+    'a warning comes before the outlook',
+    ['cli/shared/outlook-rows.js', "severity === 'critical'", 'true'],
+    ['cli/shared/outlook-rows.js', '...problemRows(warnings,', '...problemRows([],']
+  ),
+  'pause-goes-on': mutant('a paused rollout is said to go on by itself', [
+    `${problems}/outlook-needs.js`,
+    "obstacle?.kind === 'pause'",
+    'false'
+  ]),
+  'held-canary-goes-on': mutant('the outlook ignores that an operator holds the canary back', [
+    `${problems}/outlook-facts.js`,
+    'held.length === count',
+    'false'
+  ]),
+  'canary-needs-person': mutant('a canary that is still measuring is said to need a person', [
+    `${problems}/outlook-needs.js`,
+    "facts.state === 'stalled'",
+    "(facts.state === 'stalled' || facts.view.canaries > facts.view.good)"
+  ]),
+  'resume-recommended': mutant('resume is recommended for a release that has measured worse', [
+    `${problems}/outlook.js`,
+    'isSuspected(facts) ?',
+    'false ?'
+  ])
+}

@@ -1,0 +1,163 @@
+// Whether a rollout goes on by itself, and which command is recommended if it does not.
+import test from 'brittle'
+import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
+import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
+import type { OutlookFacts, OutlookNode } from '../../../../lib/core/problems/outlook-facts.ts'
+import { outlookOf } from '../../../../lib/core/problems/outlook.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
+import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
+
+type Changes = Partial<Omit<OutlookFacts, 'view'>> & Partial<OutlookFacts['view']>
+
+/** The outlook's text, followed by its commands. The problems are those of the nodes. */
+function say(changes: Changes): readonly string[] {
+  const { nodes = [makeRow('a')], stages = 0, state = 'filling' } = changes
+  const view = { canaries: 0, good: 0, failures: 0, stage: 1, ...changes }
+  const releases = [
+    { release: 'two', label: 'v2', hasSelector: false, stages },
+    { release: 'one', label: 'v1', hasSelector: false }
+  ]
+  const outcome = state === 'halted' ? ('halted' as const) : null
+  const rollout = { release: 'two', stage: view.stage, outcome, retrying: new Set<string>() }
+  const channel = { channel: 'stable', releases, rollout, inService: null, nodes }
+  const problems = listProblems({ channels: [channel] })
+  const known = { channel: 'stable', release: 'two', label: 'v2', isPlanned: false, problems }
+  const outlook = outlookOf({ ...known, ...changes, state, stages, nodes, view })
+  return outlook === null ? [] : [outlook.text, ...outlook.remedies.map(({ command }) => command)]
+}
+
+const named = (...names: readonly string[]) => ({ names, keys: names, count: names.length })
+const canary = (fields: Parameters<typeof makeRow>[1] = {}): OutlookNode =>
+  makeRow('a', { release: 'two', state: 'trial', ...fields })
+const failed = makeRow('a', { state: 'failed', reason: statusReason('CRASH_LOOP', 'it crashed') })
+const held = (name: string) => makeRow(name, { state: 'held', reason: statusReason('hold', '') })
+const waits = (what: string) => [`v2 goes on by itself: it waits for ${what}`]
+
+test('a rollout that has ended has no outlook', (t) => {
+  for (const state of ['completed', 'aborted', 'ended']) t.alike(say({ state }), [])
+})
+
+test('the usual course names the awaited nodes', (t) => {
+  t.alike(say({}), waits('a canary to install it'))
+  const awaitedNodes = { ...named('a'), names: ['a (12345678)'], action: 'report' } as const
+  t.alike(say({ nodes: [canary()], canaries: 1, awaitedNodes }), waits('a to pass it'))
+  const closed = makeRow('a', { reason: statusReason('window', '') })
+  t.alike(say({ state: 'hold', nodes: [closed] }), waits('the next maintenance window of a'))
+})
+
+test('members that have started it are awaited, until their results are overdue', (t) => {
+  const unpassed = { canaries: 2, obstacle: { kind: 'unpassed', nodes: named('b', 'c') } } as const
+  t.alike(say(unpassed), waits('one of b, c to pass it, before more nodes install it'))
+  t.alike(say({ ...unpassed, state: 'stalled' }), [
+    'v2 needs a person: the members b, c have started it, and none has passed',
+    'ota-publish nodes',
+    'ota-publish abort two',
+    'ota-publish widen two'
+  ])
+})
+
+test('a reading is awaited, until the result is overdue', (t) => {
+  const rises = { name: 'height', gapMs: 0, gaps: 0, intervalMs: SECOND, awaited: 1, fromMs: 0 }
+  const timing = { runningMs: MINUTE, handoverMs: null, readingGapMs: null, rises }
+  const awaits = { kind: 'metrics', requests: 0, needed: 0, leftMs: null }
+  const facts = { canaries: 1, nodes: [canary({ pace: { requestsPerHour: 0, awaits, timing } })] }
+  t.alike(say(facts), waits('the metric height to rise on a'))
+  t.alike(say({ ...facts, state: 'stalled' }).slice(0, 2), [
+    'v2 needs a person: the metric height has not risen on a',
+    'ota-publish nodes'
+  ])
+})
+
+test('a planned switch needs nobody, and a stall beside a busy hook is not told to abort', (t) => {
+  const planned = waits('its planned switch, such as at a block height')
+  t.alike(say({ state: 'stalled', isPlanned: true }), planned)
+  const busy = makeRow('a', { faults: { waiting: { cause: 'busy', forMs: MINUTE, members: [] } } })
+  t.alike(say({ state: 'stalled', nodes: [busy] }).slice(1), ['ota-publish nodes'])
+})
+
+const waiting = (forMs: number, state: string) => {
+  const members = [{ key: 'bbbbbbbb', state }]
+  const nodes = [makeRow('a', { faults: { waiting: { cause: 'unavailable', forMs, members } } })]
+  return say({ nodes, awaitedMembers: 'b' })
+}
+
+test('a group that cannot move needs a person once a restart would be over', (t) => {
+  t.alike(waiting(10 * SECOND, 'silent'), waits('b'))
+  t.alike(waiting(5 * MINUTE, 'restarting'), waits('b'))
+  t.alike(waiting(5 * MINUTE, 'silent'), [
+    'v2 needs a person: too many members are unavailable for another one to stop its app',
+    'ota-node doctor',
+    'ota-publish revoke bbbbbbbb'
+  ])
+})
+
+test('a release that stays without passing is accepted only as an alternative, by one stage', (t) => {
+  const obstacle = { kind: 'finding', nodes: named('a') } as const
+  const nodes = [canary({ faults: { finding: { state: 'question', text: 'it is idle' } } })]
+  const [text, first, ...others] = say({ state: 'hold', nodes, obstacle, stages: 5, stage: 2 })
+  t.ok(text?.startsWith('v2 needs a person: it measures worse on a'))
+  t.is(first, 'ota-publish why a')
+  t.alike(others, ['ota-publish abort two', 'ota-publish widen two --to 3'])
+  t.alike(
+    say({ state: 'hold', nodes: [canary()], obstacle }),
+    waits('a to pass it, before more nodes install it'),
+    'a check that is only pending'
+  )
+})
+
+test('a pause or an approval is ended only if nothing points at the release', (t) => {
+  const obstacles = [
+    [{ kind: 'pause', isLastStep: false }, 'ota-publish resume two'],
+    [{ kind: 'widen' }, 'ota-publish widen two --to 2']
+  ] as const
+  const rejecting = makeRow('a', { state: 'held', reason: statusReason('operator', '') })
+  for (const [obstacle, command] of obstacles) {
+    const facts = { state: 'hold', stages: 3, obstacle }
+    t.is(say(facts)[1], command)
+    t.alike(say({ ...facts, nodes: [failed] }).slice(1, 3), ['ota-publish why a', command])
+    t.alike(say({ ...facts, nodes: [rejecting] }).slice(1, 3), ['ota-publish nodes', command])
+  }
+  const obstacle = { kind: 'pause', isLastStep: true } as const
+  t.ok(say({ state: 'hold', canaries: 1, obstacle, nodes: [canary()] })[0]?.includes('by itself'))
+})
+
+test('an operator is needed only if the rollout cannot do without that node', (t) => {
+  const needed = ['v2 needs a person: it waits for the operator of a', 'ota-node unhold']
+  t.alike(say({ nodes: [held('a')] }).slice(0, 2), needed)
+  t.ok(say({ nodes: [held('a'), makeRow('b')] })[0]?.includes('by itself'))
+  t.ok(say({ nodes: [held('b'), canary()], canaries: 1, good: 1 })[0]?.includes('by itself'))
+  const facts = { nodes: [held('a'), makeRow('b')], canaries: 1 }
+  t.alike(
+    say({ ...facts, awaitedNodes: { ...named('a'), action: 'report' } }),
+    waits('the operator of a, but for a few hours at most')
+  )
+  t.is(
+    say({ ...facts, failures: 1, awaitedNodes: { ...named('a'), action: 'retry' } })[0],
+    needed[0]
+  )
+})
+
+test('after a halt, abort comes first only while it moves a node', (t) => {
+  const halted = { state: 'halted', failures: 1, nodes: [failed] }
+  const running = { ...halted, nodes: [failed, makeRow('b', { release: 'two' })] }
+  t.alike(say(halted).slice(0, 2), ['v2 needs a person: it failed on a', 'ota-publish release DIR'])
+  t.is(say(running)[1], 'ota-publish abort two')
+  t.is(say({ ...running, isConversion: true })[1], 'ota-publish release DIR')
+  t.alike(
+    say({ state: 'halted', obstacle: { kind: 'lost', nodes: named('b', 'c') } }).slice(0, 2),
+    [
+      'v2 needs a person: its canaries b, c stopped answering after they installed it',
+      'ota-publish nodes'
+    ]
+  )
+})
+
+test('in an open network, every way out of a failure is offered', (t) => {
+  const obstacle = { kind: 'failures', next: 'widen', excluded: ['old'], suspect: 'a' } as const
+  t.alike(say({ state: 'hold', failures: 1, nodes: [failed], obstacle }).slice(1), [
+    'ota-publish abort two',
+    'ota-publish why a',
+    'ota-publish widen two',
+    'ota-publish resume two --exclude old --exclude a'
+  ])
+})
