@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
@@ -56,6 +56,15 @@ test('a reload that meets a mistake keeps the previous settings', options, async
   launcher.kill('SIGUSR2')
   const corrected = await untilNewDaemon()
   t.alike([corrected.level, corrected.configMistake], ['notify', undefined])
+
+  const dropIns = join(home, 'ota-node.toml.d')
+  mkdirSync(dropIns)
+  writeFileSync(join(dropIns, '10-level.conf'), 'level = "stage"')
+  const warnings = (await readStatus(home))?.machine?.warnings ?? []
+  t.ok(
+    warnings.some((text) => text.includes('10-level.conf is ignored')),
+    'a misnamed drop-in'
+  )
 
   launcher.kill()
   await once(launcher, 'exit')
