@@ -421,6 +421,12 @@ export class ReleaseStore extends Resource {
     return [...new Map(keys.map((key) => [toHex(key), key])).values()]
   }
 
+  /** The steady time at which a peer has last downloaded from these cores. The first call starts watching. */
+  lastUploadMs(cores: readonly CoreRef[]): number {
+    for (const core of cores) this.#coreHolders(core)
+    return this.#session?.trees.presence.uploadedMs ?? -Infinity
+  }
+
   #coreHolders(core: Pick<CoreRef, 'key' | 'blocks'>): readonly HypercorePeer[] {
     if (this.#reopening !== null || this.#isDown) return []
     return this.#requireSession().trees.presence.holders(core)

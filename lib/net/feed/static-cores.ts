@@ -310,6 +310,8 @@ class CorePresence {
   /** By connection, the cores for which `waitForHolder` has returned it. */
   readonly #reported = new WeakMap<object, Set<string>>()
   #isClosed = false
+  /** The steady time at which a peer has last been sent a block of a core that `holders` watches. */
+  uploadedMs = -Infinity
 
   constructor(deps: StaticCoresDeps) {
     this.#deps = deps
@@ -363,6 +365,7 @@ class CorePresence {
     try {
       const core = await this.#openOnAllStreams(key, forget)
       if (core.closing === null) this.#watched.set(name, core)
+      core.on('upload', () => (this.uploadedMs = this.#deps.clock.steadyMs()))
     } catch {
       forget()
     }

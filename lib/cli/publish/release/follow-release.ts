@@ -46,7 +46,14 @@ import { timeLeftText } from '../output/plan.ts'
 import { OutlookPrinter } from '../output/outlook-printer.ts'
 import { rolloutData, rolloutLines, withoutRepeats } from '../output/rollout.ts'
 import { expectsFailureReports, firstFailurePrinter } from './first-failure.ts'
-import { copyLines, fewestCopies, findCopies, type PlatformCopies } from './release-copies.ts'
+import {
+  copyingEndsMs,
+  copyLines,
+  fewestCopies,
+  findCopies,
+  type PlatformCopies
+} from './release-copies.ts'
+import { coresOf } from '../../../core/records/authority/platforms.ts'
 import { trustFacts } from '../../../core/problems/facts.ts'
 
 const POLL_MS = SECOND / 2
@@ -243,10 +250,11 @@ async function seedUntilCopied(
   const { publisher, peer } = session
   const { clock } = publisher
   const draft = draftFromStatement(watcher.release.statement)
+  const { artifacts } = releaseOf(draft)
   const need = flags.count('seeds', 1, 64) ?? 1
   let holders: readonly PlatformCopies[] = []
   let halt = null as RolloutVerdict | null
-  let lastMs = endMs
+  let [lastMs, haltedMs] = [endMs, Infinity]
   const isDone = (): boolean =>
     fewestCopies(holders) >= need || clock.steadyMs() >= lastMs || watcher.find() !== null
   const count = async (): Promise<void> => {
@@ -255,11 +263,13 @@ async function seedUntilCopied(
       await sleep(clock, POLL_MS, signal)
       signal.throwIfAborted()
       const list = observer.nodes.read()
-      holders = findCopies(peer, releaseOf(draft).artifacts, list)
+      holders = findCopies(peer, artifacts, list)
       out.progress('waiting for copies', `${fewestCopies(holders)} of ${need}`)
       halt = findHalt(observer, watcher.release, list)
+      haltedMs = halt === null ? Infinity : Math.min(haltedMs, clock.steadyMs())
+      const uploadedMs = peer.store.lastUploadMs(artifacts.flatMap(coresOf))
       // Peers that already have it must get the time to connect and say so.
-      lastMs = halt === null ? endMs : Math.min(endMs, earliestMs)
+      lastMs = Math.min(endMs, Math.max(earliestMs, copyingEndsMs(haltedMs, uploadedMs)))
     } while (!isDone() && !(await isLockWanted(publisher, 'store')))
     if (fewestCopies(holders) >= need) await watcher.confirm()
   }

@@ -1,12 +1,15 @@
 /** Says which peers have a release, for `release --seeds`. */
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
+import { SECOND } from '../../../core/base/units.ts'
 import type { Artifact } from '../../../core/records/authority/release.ts'
 import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { NodeList } from '../../../publisher/fleet/types.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
 
 const NAMES_SHOWN = 10
+/** The time in which a peer must go on with its download, or finish its copy. */
+const COPYING_MS = 25 * SECOND
 
 export type PlatformCopies = {
   readonly platform: string
@@ -34,6 +37,11 @@ export function findCopies(
 /** The number of copies of the platform that has the fewest. */
 export function fewestCopies(copies: readonly PlatformCopies[]): number {
   return copies.length === 0 ? 0 : Math.min(...copies.map(({ peers }) => peers.length))
+}
+
+/** A halt ends the wait for copies only once no peer is making one, since a `resume` needs them. */
+export function copyingEndsMs(haltedMs: number, uploadedMs: number): number {
+  return Math.max(haltedMs, uploadedMs) + COPYING_MS
 }
 
 /** Also names the nodes that report running the release, whether or not they count as copies. */

@@ -146,6 +146,7 @@ declare module 'hypercore' {
     clear(start: number, end: number): Promise<unknown>
     compact(): Promise<void>
     on(event: 'append', fn: () => void): this
+    on(event: 'upload', fn: () => void): this
     on(event: 'peer-add', fn: () => void): this
     on(event: 'close', fn: () => void): this
     on(event: 'download', fn: (index: number, bytes: number, from: HypercorePeer) => void): this

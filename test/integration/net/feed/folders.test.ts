@@ -229,6 +229,17 @@ test('a copy counts while a lasting peer can serve all of it', timeout, async (t
   t.ok(older.isOpen())
 })
 
+test('a store knows when a peer has last downloaded a core', timeout, async (t) => {
+  const built = await packed(await t.tmp(), spec(1))
+  const [publisher, seeder] = [await open(t), await open(t)]
+  await publish(publisher, built)
+  const uploadedMs = (): number => publisher.store.lastUploadMs([built.artifact.tree])
+  t.is(uploadedMs(), -Infinity)
+  link(t, end(seeder), end(publisher))
+  await seeder.store.fetchCore(built.artifact.tree, {})
+  t.ok(uploadedMs() > -Infinity)
+})
+
 test('the messages have their specified bytes', (t) => {
   const tree = alloc(32).fill(0xaa)
   t.is(toHex(wire.encodeRequest({ id: 1, tree, block: null })), `01${'aa'.repeat(32)}00`)

@@ -1,5 +1,6 @@
 import test from 'brittle'
 import {
+  copyingEndsMs,
   copyLines,
   fewestCopies,
   findCopies
@@ -26,4 +27,10 @@ test('--seeds counts the platform with the fewest copies, and names the peers of
     `full copies for linux-x64: peer ${toShortZ32(one)}`,
     'full copies for darwin-arm64: none'
   ])
+})
+
+test('after a halt, --seeds waits for as long as a peer downloads', (t) => {
+  t.is(copyingEndsMs(Infinity, -Infinity), Infinity, 'no halt')
+  t.is(copyingEndsMs(60_000, -Infinity), 85_000)
+  t.is(copyingEndsMs(60_000, 300_000), 325_000)
 })
