@@ -71,8 +71,8 @@ export function suspectedVariables(
 }
 
 /**
- * Whether the node has switched since the change, or a later release may have migrated the data under
- * it. Neither explains a trouble that both versions have.
+ * Whether the node has switched between the change and its trouble, or a later release may have migrated
+ * the data. Neither explains a trouble that both versions have.
  */
 function isVersionLater(
   { nodes, releases, rollout }: ChannelFacts,
@@ -82,7 +82,8 @@ function isVersionLater(
   if (failsOnBoth(node) || nodes.some((one) => one.release !== node.release && isFailing(one)))
     return false
   const { issuedMs = 0 } = releases.find(({ release }) => release === rollout?.release) ?? {}
-  return issuedMs > change.issuedMs || (switchAgeMs(node) ?? Infinity) <= change.ageMs
+  const switchMs = switchAgeMs(node) ?? Infinity
+  return issuedMs > change.issuedMs || (switchMs <= change.ageMs && switchMs >= troubleAgeMs(node))
 }
 
 /** Follows the description of a trouble. Empty if no variables are suspected. */

@@ -100,7 +100,9 @@ export class EvidenceChecker {
     const offer = screen.problems
       .flatMap(({ remedies }) => remedies)
       .find(({ kind, purpose }) => kind === 'widen-all' && purpose.includes('every node'))
-    const isOldFailing = isOldBroken || changes.defectMs !== null
+    // A rollback lacks the route that the second build has added.
+    const lacksRoute = changes.missingRoute === 500 && checker.releases.length > 3
+    const isOldFailing = isOldBroken || lacksRoute || changes.defectMs !== null
     if (offer !== undefined && !isOldFailing) world.fail('works', screen, offer.purpose)
     if (offer?.purpose.includes('which works') === true) world.count('only the old version fails')
     const isPlain = changes.readsEdges && changes.forMs === 0 && changes.actions.length === 0
