@@ -56,10 +56,10 @@ export function awaitsOperator({ state, reason, faults }: NodeFacts): boolean {
   return state === 'held' && reason?.code !== 'age'
 }
 
-/** The canaries whose results are awaited, if each has left the release and awaits its operator. */
+/** The nodes whose turn it is, or whose results are awaited, if each lacks the release and awaits its operator. */
 export function heldCanaries({ view, nodes, release }: OutlookFacts): readonly NodeFacts[] {
   const { action, keys = [], count } = view.awaitedNodes ?? {}
-  if (action !== 'report' && action !== 'retry') return []
+  if (action !== 'upgrade' && action !== 'report' && action !== 'retry') return []
   const held = nodes.filter(
     (node) => keys.includes(node.key) && node.release !== release && awaitsOperator(node)
   )

@@ -148,7 +148,8 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
   // This run has only the peers that `join` saved.
   const halted = await runner.run(...release, ...loopback, '--timeout', '2m')
   t.is(halted.exit, 17)
-  t.ok(/failed on .*exit status 7/.test(halted.stdout), halted.stdout)
+  t.is(halted.stdout.match(/failed.*exit status 7/g)?.length, 1, halted.stdout)
+  t.ok(halted.stdout.includes('needs a person: it failed on '), halted.stdout)
   t.is(await served(), '2')
 
   const publisher = createPublisher({

@@ -95,6 +95,7 @@ for (const [servers, isStaged, waitMs] of [
       const check = async (): Promise<void> => {
         const { text, state, progress } = await read()
         t.alike([alarming.exec(text)?.[0], progress.delay], [undefined, 'planned'])
+        t.alike([progress.outlook?.cause, text.includes('needs a person')], ['planned', false])
         t.ok(['filling', 'baking', 'hold'].includes(state), state)
       }
       for (const ms of [MINUTE, MINUTE, 3 * MINUTE, 10 * MINUTE, waitMs]) {

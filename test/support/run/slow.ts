@@ -74,6 +74,7 @@ export const slowFiles: readonly string[] = [
   // rollout/proof and rollout/exposure.
   'test/e2e/histories/proof.test.ts',
   // histories/words.
+  'test/e2e/histories/outlook.test.ts',
   'test/e2e/histories/words-seeds.test.ts',
   // feed/download-routes, fleet/peer-seeding and security/feeds.
   'test/integration/net/feed/store-histories.test.ts',

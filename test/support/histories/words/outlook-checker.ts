@@ -21,6 +21,8 @@ const specialTerms =
   /\b(?:stage|stall|halt|h[eo]ld|block(?! height)|bak(?:e|ing)|fill|brake|widen|signer|quarantin|shadow|trial)/
 const spreads = /ota-publish (?:widen|resume|revoke)|ota-node (?:apply|unhold)/
 
+const longWait = 'for a few hours at most'
+
 /** A statement or a report has reached every screen by then. */
 const knownMs = 30 * SECOND
 /** Longer than a canary without traffic is watched, which is the longest step without an event. */
@@ -92,6 +94,8 @@ export class OutlookChecker {
     const needsPerson = verdict === 'needs a person'
     const last = this.#claims.get(id)
     const isSame = last?.label === label && last.needsPerson === needsPerson
+    // The end of that wait is a step, although no node logs it.
+    if (last?.line.includes(longWait) === true && !line.includes(longWait)) this.#movedMs = nowMs
     const claim = { screen, label, needsPerson, line, sinceMs: isSame ? last.sinceMs : nowMs }
     this.#claims.set(id, claim)
     this.#world.count(`${verdict} on ${screen.command}`)
@@ -158,7 +162,7 @@ export class OutlookChecker {
   /** How long nothing may happen. A canary that its operator holds back is skipped after hours. */
   #quietMsOf({ line }: Claim): number {
     const isHeld = this.#world.online.some((node) => this.#isHeld(node))
-    return isHeld && line.includes('for a few hours at most') ? 3 * HOUR : quietMs
+    return isHeld && line.includes(longWait) ? 3 * HOUR : quietMs
   }
 
   #isFoundWorse(label: string): boolean {
