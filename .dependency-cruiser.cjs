@@ -14,7 +14,8 @@ const modules = {
     ['trust'],
     ['evidence', 'blame', 'grounds'],
     ['rollout', 'cutover', 'authority', 'artifact'],
-    ['processes', 'variables', 'problems']
+    ['processes', 'variables'],
+    ['problems']
   ],
   'core/rollout': [
     ['plan'],

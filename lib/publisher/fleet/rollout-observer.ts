@@ -60,7 +60,6 @@ import {
   type RolloutState
 } from './rollout-state.ts'
 import { observedOutlook } from './rollout-outlook.ts'
-import { joinClauses } from '../dashboard/page/wording.ts'
 import { StepTimes } from './step-times.ts'
 import { stageProgress } from './stage-progress.ts'
 import type { Comparison, NodeList, NodeRow, RolloutSummary } from './types.ts'
@@ -478,7 +477,7 @@ function describeProgress(
     release,
     label,
     state,
-    summary: joinClauses(clauses),
+    summary: `${clauses.map(({ text }) => text).join('; ')}.`,
     clauses,
     processes: combineChecks(observed.nodes, release),
     ...countNotServing(observed),
