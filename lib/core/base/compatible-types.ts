@@ -14,9 +14,16 @@ export type RuntimeAbortSignal = typeof globalThis extends { AbortSignal: { prot
   : { readonly aborted: boolean }
 
 /**
+ * `T` without a name. A program that emits declarations then writes it out, and needs no import of a
+ * name that its entry point lacks.
+ */
+export type Unnamed<T> = T
+
+/**
  * DHT nodes, as `HOST:PORT` or objects. The list is checked where it is written. Its entries are read
  * as `any`, because they were only strings before 0.32.0.
  */
-// oxlint-disable-next-line typescript/no-explicit-any
-export type BootstrapNodes = readonly any[] &
-  readonly (string | { readonly host: string; readonly port: number })[]
+export type BootstrapNodes = Unnamed<
+  // oxlint-disable-next-line typescript/no-explicit-any
+  readonly any[] & readonly (string | { readonly host: string; readonly port: number })[]
+>

@@ -2,7 +2,8 @@
 import type {
   AddedMembers,
   BootstrapNodes,
-  RuntimeAbortSignal
+  RuntimeAbortSignal,
+  Unnamed
 } from '../../core/base/compatible-types.ts'
 import type { ParamValue } from '../../core/records/ota-json/types.ts'
 import type { EraPhase } from '../../core/rollout/eras/state-machine.ts'
@@ -22,22 +23,22 @@ export interface ReleaseInfo {
 }
 
 /** A requirement of a release that this installation does not meet. */
-export interface Incompatibility {
+export type Incompatibility = Unnamed<{
   readonly release: ReleaseInfo
   /** The key of `requires` in the release's `ota.json`. `daemon` is the version of Upswell. */
   readonly requirement: 'installer' | 'daemon' | 'node' | 'os' | 'arch'
   readonly needs: string
   /** Empty if the launcher states no version. */
   readonly has: string
-}
+}>
 
 /** What a program may want to tell its user. Upswell does not act on it. */
-export type Notices = {
+export type Notices = Unnamed<{
   /** The running version is below a floor, or the update is a hotfix or a rollback. */
   readonly required?: 'floor' | 'hotfix' | 'rollback'
   /** The newest release cannot run here. */
   readonly incompatible?: Incompatibility
-}
+}>
 
 /** A release met its signature threshold. Wait for `turn` before installing it. */
 interface ReleaseEvent {
@@ -219,7 +220,7 @@ interface AddedToSubscription {
   notices(): Notices
 }
 
-/** A subscription that has every member, unlike a test double. */
+/** What an implementation must have, unlike a test double. */
 export type FullSubscription = AddedToSubscription & Subscription
 
 /** A subscription to one network. Iterate it to receive events. */

@@ -37,6 +37,12 @@ const programs: Readonly<Record<string, Program>> = {
       interface Extended extends Upswell.Subscription { readonly calls: number }
       const extended: Extended = { ...double, calls: 0 }`
   },
+  inferredSubscription: {
+    source: `
+      declare const annotated: Upswell.Subscription
+      let opened = Upswell.subscribe({ network: 'id', folder: 'folder' })
+      opened = annotated`
+  },
   bootstrapAsStrings: {
     until: '4ee948f',
     source: `
@@ -110,8 +116,8 @@ const programs: Readonly<Record<string, Program>> = {
       const record: (...reading: Parameters<Upswell.Subscription['metric']>) => void = subscription.metric
       // @ts-expect-error The value is a number.
       subscription.metric('errors', 'one')
-      const opened = Upswell.subscribe({ network: 'id', folder: 'folder' })
-      const recorder: { metric(name: string, value: number): void } = opened
+      const recorder: Pick<Upswell.Subscription, 'metric'> = subscription
+      recorder.metric('errors', 0)
       const double: Upswell.Subscription = {
         ${subscriptionMembers}, metric(name, value) { void [name.length, value.toFixed()] }
       }`
@@ -160,6 +166,18 @@ test('the programs of every release compile against this version', async (t) => 
   const folder = await t.tmp()
   install(folder)
   t.alike(compile(folder, sourceFor(...commits)), { exit: 0, output: '' })
+})
+
+test('a program that emits declarations can name the types that it infers', async (t) => {
+  const folder = await t.tmp()
+  install(folder, repoRoot, { declaration: true })
+  const source = `
+    import { subscribe, type SubscribeOptions, type SubscriptionEventOf } from 'upswell'
+    export const open = (options: SubscribeOptions) => subscribe(options)
+    export const onBeta = (options: SubscribeOptions) => ({ ...options, channel: 'beta' })
+    export const dated = (event: SubscriptionEventOf<'release'>) => ({ ...event, atMs: 0 })
+    export const noticesOf = (options: SubscribeOptions) => subscribe(options).notices()`
+  t.alike(compile(folder, source), { exit: 0, output: '' })
 })
 
 for (const name of [...sampleOf(releases).map((release) => release.name), release0320]) {
