@@ -7,6 +7,7 @@ const names: Readonly<Record<keyof SubscribeOptions, null>> = {
   folder: null,
   channel: null,
   allowDowngrade: null,
+  retryFailed: null,
   platform: null,
   installer: null,
   running: null,

@@ -46,6 +46,7 @@ interface RetryFacts {
   readonly nowMs: number
   readonly isCompleted: (release: string) => boolean
   readonly resumeOf: (release: string) => number
+  readonly needsResume?: boolean
 }
 
 /** Lifts the quarantines that a resume, a completion or their time has ended. Null if there are none. */
@@ -55,10 +56,13 @@ export function afterRetries(before: Stored, facts: RetryFacts): Stored | null {
   const entries = entriesOf(before).map((entry) => {
     const { release, resume } = entry
     const state = { quarantine: [{ ...entry, ...kind, by: null }] }
-    const [line] = [
-      ...(facts.resumeOf(release) > resume ? liftedByResume(state, release) : []),
+    const automatic = [
       ...(facts.isCompleted(release) ? liftedOnce(state, release, 'completed') : []),
       ...retriesDue(state, facts.nowMs)
+    ]
+    const [line] = [
+      ...(facts.resumeOf(release) > resume ? liftedByResume(state, release) : []),
+      ...(facts.needsResume === true ? [] : automatic)
     ]
     if (line === undefined) return entry
     hasChanged = true

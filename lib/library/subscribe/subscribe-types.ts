@@ -275,10 +275,10 @@ export interface Subscription
   /** The id last passed to `running`, even before a restart; null if none. */
   runs(): string | null
   /**
-   * Reports that a release failed. It gets one more `turn` in a small fleet or once its rollout has
-   * completed, and others after a resume. If it was running, the app is assumed to be back on the previous release. A
-   * member's failure is published, and enough failures halt the rollout. The signers can read
-   * `message` if failures are shared; see `shareFailures`.
+   * Reports that a release failed. It gets no further `turn`, except for the single retry in a
+   * small fleet or with `retryFailed`, and after a resume. If it was running, the app is assumed to
+   * be back on the previous release. A member's failure is published, and enough failures halt the
+   * rollout. The signers can read `message` if failures are shared; see `shareFailures`.
    */
   failed(release: string, cause: FailureCause, message?: unknown): void
   /**
@@ -315,6 +315,11 @@ export interface SubscribeOptions {
   readonly channel?: string
   /** After a change of `channel`, true takes that channel's release even if its version is lower. */
   readonly allowDowngrade?: boolean
+  /**
+   * Whether a release that has failed here gets one more attempt once its rollout has completed.
+   * Default: false for `subscribe`, and true for the updater.
+   */
+  readonly retryFailed?: boolean
   /** Default: the current platform, such as `linux-x64`. */
   readonly platform?: string
   /** The version of the program's installer, such as `2.0.0`, for `requires.installer`. */

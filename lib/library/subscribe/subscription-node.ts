@@ -348,6 +348,7 @@ export class SubscriptionNode extends Resource {
     const { authority, memory } = this.components
     const lifted = afterRetries(memory.value, {
       nowMs,
+      needsResume: this.#options.retryFailed !== true,
       isCompleted: (release) => hasCompleted(memory.value, release),
       resumeOf: (release) => resumeNumber(authority.trustState, fromZ32(release))
     })

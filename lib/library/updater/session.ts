@@ -114,7 +114,12 @@ export class Session extends Resource implements OnlineSession {
       },
       prepareInput: (input: DecideInput) => this.#prepareInput(input)
     }
-    const nodeOptions = { ...options, folder: store.path('network'), ...installerOf(options) }
+    const nodeOptions = {
+      ...options,
+      ...installerOf(options),
+      folder: store.path('network'),
+      retryFailed: options.retryFailed !== false
+    }
     const nodeDeps = { platform: this.#platform, events, driver }
     this.#node = this.own(new SubscriptionNode(io, nodeOptions, nodeDeps))
   }

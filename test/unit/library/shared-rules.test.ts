@@ -127,6 +127,22 @@ test('a resume gives a subscriber new turns, and its success counts', async (t) 
   )
 })
 
+test('a completion gives a subscriber another turn only with retryFailed', async (t) => {
+  for (const [options, turns] of [
+    [{}, 1],
+    [{ retryFailed: true }, 2]
+  ] as const) {
+    const program = await SimulatedSubscriber.create(options)
+    const version = await program.hub.release('good', onePlan)
+    await program.pass(HOUR, () => program.turns(version) === 1)
+    program.subscription.running(toZ32(version.id))
+    await program.pass(HOUR)
+    program.subscription.failed(toZ32(version.id), 'migration')
+    await program.pass(HOUR)
+    t.is(program.turns(version), turns, JSON.stringify(options))
+  }
+})
+
 test('a stated requirement needs no download, and a later release gets its turn', async (t) => {
   const program = await SimulatedSubscriber.create()
   const { hub, events } = program

@@ -228,6 +228,7 @@ export const libraryOptions: Table<keyof UpdaterOptions> = {
   labels: onlyText,
   shareStatus: by('status'),
   shareFailures: because('It decides only whether signers may read failure messages.'),
+  retryFailed: because('It only turns off a retry; unit/library/shared-rules has both values.'),
   allowDowngrade: because(
     'It only approves a release for this program, as `apply` does for a daemon.'
   ),
