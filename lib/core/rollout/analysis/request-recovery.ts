@@ -7,6 +7,7 @@ import { addSamples, emptySample, type Sample } from './sample.ts'
 import { isClearlyBeyond, type Observation } from './sequential-test.ts'
 import { minBadRequests } from './signal.ts'
 import { regressedSignal, signalsOf } from './split.ts'
+import { isAbove, type Tally } from './usual.ts'
 
 const recoveryWindows = 6
 const failedRequestSignals = new Set(['errors', 'unanswered requests'])
@@ -18,7 +19,13 @@ export function observeOldVersion(
   context: AnalysisContext
 ): Analysis {
   const control = addSamples(before.control, old)
-  const [analysis, recovery] = checkRecovery({ ...before, control }, old, durationMs, settings)
+  const [analysis, recovery] = checkRecovery(
+    { ...before, control },
+    old,
+    durationMs,
+    settings,
+    context
+  )
   // A migration can break the old version in another way than the outage did.
   const isBroken = recovery === 'fails-otherwise' && context.hasReleaseCommand
   const unclear = isBroken ? 'affected' : null
@@ -32,7 +39,13 @@ export function observeWithoutRollback(
   settings: AnalysisSettings,
   context: AnalysisContext
 ): Analysis {
-  const [analysis, recovery] = checkRecovery(before, window.new, window.durationMs, settings)
+  const [analysis, recovery] = checkRecovery(
+    before,
+    window.new,
+    window.durationMs,
+    settings,
+    context
+  )
   // Neither a rollback nor a question ends in a verdict, so their attempts need no limit.
   const isAsking = analysis.question !== null
   if (recovery !== 'recovered' || (isLastAttempt(analysis) && !isAsking))
@@ -66,7 +79,8 @@ function checkRecovery(
   before: Analysis,
   sample: Sample,
   durationMs: number,
-  settings: AnalysisSettings
+  settings: AnalysisSettings,
+  context: AnalysisContext
 ): readonly [Analysis, Recovery | 'fails-otherwise'] {
   const analysis = { ...before, elapsedMs: before.elapsedMs + durationMs }
   const signal = regressedSignal(analysis, settings)
@@ -76,13 +90,14 @@ function checkRecovery(
   if (windows < recoveryWindows) return [{ ...analysis, recent, windows }, null]
   const checked = { ...analysis, recent: emptySample, windows: 0 }
   const regression = signal.observe(analysis.canary)
-  const share = badShare(signal.observe(recent))
+  const now = signal.observe(recent)
+  const share = badShare(now)
   // An unproven version has recovered once it is as it was, which may be beyond the limit.
   const { replaced, state } = analysis
-  const old =
-    replaced?.isProven === false && state !== 'regressed' && signal.observe(replaced.before)
-  const limit = Math.max(regression.limit, old && old.total > 0 ? badShare(old) : 0)
-  if (share <= Math.sqrt(limit * badShare(regression))) {
+  const isOwnFault =
+    replaced?.isProven === false && state !== 'regressed' && !context.failsOnOldNodes
+  const old = isOwnFault ? signal.observe(replaced.before) : null
+  if (hasRecovered(now, regression, old)) {
     const isUnclear =
       analysis.state === 'verifying' && failsOtherRequests(analysis, recent, settings)
     return isUnclear
@@ -95,6 +110,20 @@ function checkRecovery(
       : analysis.elapsedMs < settings.minWarmUpMs && share < badShare(regression) / 2
   // A later recovery may be the end of an outage, and not the effect of the rollback.
   return [{ ...checked, lastingSignal: null }, isCold ? null : 'affected']
+}
+
+/** `old` is what an unproven version was like before the switch. */
+function hasRecovered(now: Observation, regression: Observation, old: Observation | null): boolean {
+  const isNearerTo = (limit: number): boolean =>
+    badShare(now) <= Math.sqrt(limit * badShare(regression))
+  if (old === null || old.total === 0) return isNearerTo(regression.limit)
+  if (isNearerTo(Math.max(regression.limit, badShare(old)))) return true
+  // If both versions are alike, chance decides which of them a share is nearer to.
+  return [now, regression].every((one) => !isAbove(tallyOf(one), tallyOf(old)))
+}
+
+function tallyOf({ bad, total }: Observation): Tally {
+  return { failed: bad, requests: total }
 }
 
 function badShare({ bad, total }: Observation): number {

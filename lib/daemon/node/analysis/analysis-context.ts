@@ -13,6 +13,7 @@ import {
   type Control
 } from '../../../core/records/authority/control.ts'
 import { runsReleaseCommand } from '../../../core/records/authority/pace-extension.ts'
+import { awaitsOldVersion } from '../../../core/rollout/analysis/attribution.ts'
 import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
 import type { StatusReport } from '../../../core/records/status-report.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
@@ -57,7 +58,7 @@ export function analysisContext(attempt: Attempt, sources: Sources): AnalysisCon
     isWidened: isWidened(sources.trustState, attempt.release, sources.isCompleted === true),
     isOutageFix: sources.isOutageFix === true,
     widenAgeMs: sources.nowMs - Math.max(...widens.map(({ head }) => head.issuedMs)),
-    failsOnOldNodes: attempt.analysis.state === 'regressed' && failsOnOldNodes(attempt, sources),
+    failsOnOldNodes: failsOnOldNodes(attempt, sources),
     accepted: kinds.flatMap((kind) => signalsOfKind[kind]),
     isAnswered: isAnswered(attempt, sources),
     isHotfix: rules?.provesFirstNode === true,
@@ -94,10 +95,15 @@ function isAnswered(attempt: Attempt, sources: Sources): boolean {
   )
 }
 
-function failsOnOldNodes({ previous }: Attempt, { members }: Sources): boolean {
+/** Failures of an unproven version show no outage, so then the nodes on earlier versions count. */
+function failsOnOldNodes({ release, previous, analysis }: Attempt, { members }: Sources): boolean {
+  const isUnproven = analysis.replaced?.isProven === false
+  if (analysis.state !== 'regressed' && !(isUnproven && awaitsOldVersion(analysis))) return false
+  const isOld = (id: string): boolean =>
+    isUnproven ? id !== previous && id !== release : id === previous
   const old = members().filter(
     ({ ageMs, report: { running } }) =>
-      ageMs < statusMaxAgeMs && running !== null && toZ32(running) === previous
+      ageMs < statusMaxAgeMs && running !== null && isOld(toZ32(running))
   )
   const failing = old.filter(({ report }) => report.faults?.errors !== undefined)
   return 2 * failing.length > old.length

@@ -77,8 +77,8 @@ function vanish(afterMs: number): Step {
 }
 
 /** The events of a history without a violation, in order. */
-async function eventsOf(servers: number, steps: readonly Step[]): Promise<string> {
-  const fleet = { seed: 1, servers, hasSeeder: true, traffic: 10, isStaged: false }
+async function eventsOf(servers: number, steps: readonly Step[], seed = 1): Promise<string> {
+  const fleet = { seed, servers, hasSeeder: true, traffic: 10, isStaged: false }
   const { violation, trace } = await play({ ...fleet, steps })
   if (violation !== null) throw violation
   return trace.join('\n')
@@ -118,14 +118,18 @@ test('a server without a previous version leaves an aborted release', { timeout 
 })
 
 test('no server stays on an unproven release whose successor fails', { timeout }, async (t) => {
-  const events = await eventsOf(3, [
-    release('errors'),
-    { tag: 'release', quality: 'errors', via: 'supersede', startMs: SECOND, afterMs: 3 * MINUTE },
-    { tag: 'heal', afterMs: 60 * MINUTE }
-  ])
-  const canary = /(\S+) starts 2$/m.exec(events)![1]!
-  const starts = events.slice(0, events.indexOf('faults stop')).split(`${canary} starts `)
-  t.is(starts.map((text) => text[0]).join(''), ' 1232321', 'after two attempts at the successor')
+  // In these, chance makes either release look slightly worse than the other.
+  for (const seed of [1, 3, 4]) {
+    const heal = { tag: 'heal', afterMs: 60 * MINUTE } as const
+    const events = await eventsOf(
+      3,
+      [release('errors'), { ...release('errors', 3 * MINUTE), via: 'supersede' } as Step, heal],
+      seed
+    )
+    const canary = /(\S+) starts 2$/m.exec(events)![1]!
+    const starts = events.slice(0, events.indexOf('faults stop')).split(`${canary} starts `)
+    t.is(starts.map((text) => text[0]).join(''), ' 1232321', 'after two attempts at the successor')
+  }
 })
 
 test('a canary that returns takes turns with its replacement', { timeout }, async (t) => {

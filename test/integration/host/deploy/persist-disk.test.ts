@@ -14,6 +14,7 @@ import {
 import { releases } from '../../../support/host/test-daemon.ts'
 import { newHome, TestHost } from '../../../support/host/test-host.ts'
 import { skipTest } from '../../../support/skip.ts'
+import { until } from '../../../support/wait.ts'
 
 const [first, second] = ['m'.repeat(52), 'w'.repeat(52)]
 const data = 'x'.repeat(1_000)
@@ -53,6 +54,8 @@ async function installedHost(t: TestContext) {
   await host.daemon.upgradeTo(first)
   await host.daemon.until(({ op, pointer }) => op === null && pointer !== null)
   fs.writeFileSync(join(found.disk, 'records', '1'), data)
+  // An empty disk has nothing to lose, and the node looks for its first file every two seconds.
+  await until(() => readDiskRecord(found.home)?.sample['records/1'] === data.length)
   return { ...found, host }
 }
 

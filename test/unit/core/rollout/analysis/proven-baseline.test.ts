@@ -5,10 +5,11 @@ import { watchErrors, emptyErrorWatch } from '../../../../../lib/core/problems/e
 import * as json from '../../../../../lib/core/records/json-format.ts'
 import { unmatchedRoute } from '../../../../../lib/core/records/measurement.ts'
 import { holdOf, noPrecedent } from '../../../../../lib/core/rollout/analysis/analysis.ts'
+import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribution.ts'
 import * as driver from '../../../../../lib/core/rollout/analysis/driver.ts'
 import { keepBaseline, withProof } from '../../../../../lib/core/rollout/analysis/kept-baseline.ts'
 import type { Usage } from '../../../../../lib/core/rollout/analysis/resources.ts'
-import { sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
+import { emptySample, sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { survey } from '../../../../../lib/core/rollout/analysis/survey.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
@@ -210,6 +211,26 @@ test('a release is compared with the last proven version, after any number of ot
   t.is(superseded().install(three).serve({ home: 120, cart: 50 }).result, 'regressed')
   const split = Object.assign(superseded(), { settings: { ...usualSettings, splitPpm: 250_000 } })
   t.is(split.install(three).canary.attempt?.analysis.method, 'baseline', 'nor is it a control')
+})
+
+test('an unproven version that fails as before shows an outage only if other nodes do', (t) => {
+  const node = healthy().install(two).serve(third, MINUTE).install(three).serve(third)
+  const afterTest = (shop: Shop, failsOnOldNodes: boolean): string => {
+    const seen = { ...context, failsOnOldNodes }
+    const window = { durationMs: windowMs, old: sampleOf(shop), new: emptySample }
+    let analysis = afterRollback(node.canary.attempt!.analysis, seen)
+    for (let left = 30; left > 0 && analysis.state === 'verifying'; left--)
+      analysis = driver.observeWindow(analysis, window, usualSettings, seen)
+    return analysis.state
+  }
+  const [slightlyMore, farMore] = [
+    { home: 42, cart: 18, pay: 11 },
+    { home: 110, cart: 45, pay: 27 }
+  ]
+  t.alike(
+    [afterTest(slightlyMore, false), afterTest(slightlyMore, true), afterTest(farMore, false)],
+    ['retrying', 'outage', 'outage']
+  )
 })
 
 test('a version that has passed here or completed is the baseline', (t) => {
