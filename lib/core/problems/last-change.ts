@@ -1,6 +1,6 @@
 /** Finds the change that a node's trouble has followed: new variables, or the switch to its version. */
 import { listFirst } from '../base/format-text.ts'
-import { MINUTE } from '../base/units.ts'
+import { MINUTE, SECOND } from '../base/units.ts'
 import type { ChannelFacts, NodeFacts } from './facts.ts'
 import { worksAgain } from './observation.ts'
 import { isFailing } from './old-version-failure.ts'
@@ -14,6 +14,10 @@ import {
 
 /** A trouble that begins later than this after a change has probably another cause. */
 const followsMs = 30 * MINUTE
+/** Values with which the app has worked for this long do not explain what looks like an outage. */
+const settledMs = 2 * MINUTE
+/** A node's clock and a signer's may differ by this much. */
+const skewMs = 2 * SECOND
 const namedMax = 5
 
 /** Since when the node has had its trouble, as an age. An older node does not say. */
@@ -49,17 +53,22 @@ export function suspectedVariables(
 ): SuspectedVariables | null {
   const { changes = [], nodes } = channel
   const troubleMs = troubleAgeMs(node)
-  const tried = changesOnTrial(node.variables, changes)
   const applied = changes.filter((one) => hasChange(node.variables, one)).slice(-1)
   // A node gets a change some time after it was signed, and dates only the last one that it got.
   const gotMs = node.observation?.variablesMs ?? null
+  const earlier = changes.filter(({ ageMs }) => ageMs + skewMs >= (gotMs ?? 0) + (node.ageMs ?? 0))
+  const [tried = []] = [earlier, changes]
+    .map((list) => changesOnTrial(node.variables, list))
+    .filter(({ length }) => length > 0)
+  const looksLikeOutage = failsOnBoth(node) || Boolean(node.faults?.outage?.error)
+  const withinMs = looksLikeOutage ? settledMs : followsMs
   const dated = (list: readonly ChangeFacts[], isLast: boolean): readonly ChangeFacts[] =>
     list.map((one) =>
       isLast && gotMs !== null ? { ...one, ageMs: gotMs + (node.ageMs ?? 0) } : one
     )
   const onTrial = dated(tried, true).filter(({ ageMs }) => ageMs >= troubleMs)
   const inForce = dated(applied, tried.length === 0)
-    .filter(({ ageMs }) => ageMs >= troubleMs && ageMs < troubleMs + followsMs)
+    .filter(({ ageMs }) => ageMs >= troubleMs && ageMs < troubleMs + withinMs)
     .filter((change) => !isVersionLater(channel, node, change))
   const suspects = onTrial.length > 0 ? onTrial : inForce
   const lacksThem = ({ variables }: NodeFacts): boolean =>
@@ -79,8 +88,12 @@ function isVersionLater(
   node: NodeFacts,
   change: ChangeFacts
 ): boolean {
-  if (failsOnBoth(node) || nodes.some((one) => one.release !== node.release && isFailing(one)))
-    return false
+  // The failures of a node that rolls back are still those of the version which it leaves.
+  const failsOnAnother = (one: NodeFacts): boolean =>
+    one.release !== node.release &&
+    isFailing(one) &&
+    ![one, node].some(({ state }) => state === 'rolling-back')
+  if (failsOnBoth(node) || nodes.some(failsOnAnother)) return false
   const { issuedMs = 0 } = releases.find(({ release }) => release === rollout?.release) ?? {}
   const switchMs = switchAgeMs(node) ?? Infinity
   return issuedMs > change.issuedMs || (switchMs <= change.ageMs && switchMs >= troubleAgeMs(node))

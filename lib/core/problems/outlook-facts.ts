@@ -16,7 +16,7 @@ export interface OutlookFacts {
   readonly state: string
   readonly view: Pick<
     RolloutView,
-    'obstacle' | 'awaitedNodes' | 'canaries' | 'good' | 'failures' | 'stage'
+    'obstacle' | 'awaitedNodes' | 'canaries' | 'good' | 'failures' | 'stage' | 'resume'
   >
   /** The stages of its plan; 0 if it goes node by node. */
   readonly stages: number

@@ -99,7 +99,9 @@ function endedBadly(facts: OutlookFacts): Need | null {
 
 function suspension({ view: { obstacle }, release, nodes }: OutlookFacts): Need | null {
   if (obstacle?.kind === 'pause') {
-    const isDone = (node: NodeFacts): boolean => node.release === release || awaitsOperator(node)
+    // A rollout completes without its followers, whose reason for waiting is their place.
+    const isDone = (node: NodeFacts): boolean =>
+      node.release === release || awaitsOperator(node) || node.reason?.code === 'place'
     if (obstacle.isLastStep && nodes.every(isDone)) return null
     const remedies = [remedy('to end the pause', { kind: 'resume', release })]
     return { cause: 'paused', text: 'someone has paused its rollout', remedies }

@@ -56,6 +56,8 @@ function isSuspected(facts: OutlookFacts): boolean {
   return (
     state === 'halted' ||
     view.failures > 0 ||
+    // A `resume` discards the failures that it has followed.
+    (view.resume > 0 && view.good === 0) ||
     view.obstacle?.kind === 'finding' ||
     view.obstacle?.kind === 'unpassed' ||
     nodes.some((node) => node.target === release && hasLeftIt(node)) ||

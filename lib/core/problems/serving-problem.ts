@@ -26,8 +26,9 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
   if (finding?.state === 'unconfirmed') return unconfirmedReading(subject, release, found)
   const facts = channel.releases.find((one) => one.release === release)
   const { text: errors } = errorRates(node, release)
-  // Nobody is advised to accept a version that also fails clearly more requests.
-  const accept = errors === '' ? [acceptResources(channel, release)] : []
+  // Nobody is advised to accept a version that also fails clearly more requests. A pause refuses it.
+  const accept =
+    errors === '' && facts?.isPaused !== true ? [acceptResources(channel, release)] : []
   const problem = {
     release,
     text: withDetails(

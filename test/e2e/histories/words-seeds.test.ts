@@ -36,7 +36,13 @@ for (const [seed, situation] of seeds) {
 
 const datedSeeds = [
   [30, 'a wrong secret is being undone on a canary that has rolled back'],
-  [65, 'a migration breaks the old version soon after the first variables were set']
+  [65, 'a migration breaks the old version soon after the first variables were set'],
+  [139, 'a wrong secret has just been undone'],
+  [185, 'an outage begins ten minutes after the first variables were set'],
+  [205, 'the nodes leave a harmful rollback, after a harmless change of variables'],
+  [242, 'a release that has failed is resumed, and then paused'],
+  [256, 'error output has ended with an outage'],
+  [261, 'a release with a finding is paused']
 ] as const
 
 for (const [seed, situation] of datedSeeds) {

@@ -10,6 +10,7 @@ import {
   asksAboutRegression,
   endedChecks,
   hasPassed,
+  holdOf,
   isUndecided,
   usesSplit,
   enter,
@@ -252,7 +253,7 @@ function hasProcessChecks({ resources, outputs, activity }: Analysis): boolean {
 export function nextWindowMs(analysis: Analysis, settings: AnalysisSettings): number | null {
   if (isUndecided(analysis)) return settings.windowMs
   if (!isWatching(analysis)) return null
-  if (analysis.activity !== null || analysis.question !== null) return settings.windowMs
+  if (analysis.activity !== null || holdOf(analysis) !== null) return settings.windowMs
   // Without traffic, the check of resources is all that precedes the node's report.
   const isYoung = (analysis.resources?.ageMs ?? Infinity) < settings.periodMs
   return isYoung && analysis.watchMs === 0 ? settings.windowMs : settings.watchWindowMs

@@ -29,13 +29,13 @@ export function findObstacle(
     queue !== null &&
     queue.required.length + queue.retrying.length === 0 &&
     queue.good.length + queue.inFlight.length > 0
-  if (context.facts.paused) return { kind: 'pause', isLastStep }
+  const holders = resourceHolders(context)
+  if (context.facts.paused) return { kind: 'pause', isLastStep: isLastStep && holders.length === 0 }
   const suspension = isLastStep ? null : findSuspension(context)
   if (suspension !== null) return suspension
   // A second attempt that passes ends the hold of a queue.
   if (isBlocked && (queue === null || run.phase !== 'filling'))
     return { kind: 'failures', ...waysOutOfHold(context, queue) }
-  const holders = resourceHolders(context)
   if (holders.length > 0) return { kind: 'finding', nodes: namedNodes(input, holders) }
   const exposed = membersAtLimit(context, run)
   if (exposed.length > 0) return { kind: 'unpassed', nodes: namedNodes(input, exposed) }

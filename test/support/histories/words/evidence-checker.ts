@@ -111,8 +111,14 @@ export class EvidenceChecker {
     const isBroken = (node: Server): boolean => this.#truthOf(node).troubledForMs > comparedMs
     const isProven = (node: Server): boolean =>
       world.network.nowMs - (appOf(node).workedOnMs.get(node.runs!) ?? 0) > comparedMs
+    // A canary that is still starting has shown nothing.
+    const areAllUp = on(1).length + on(2).length === online.length
     const isDue =
-      on(1).length > 0 && on(1).every(isBroken) && on(2).length > 0 && on(2).every(isProven)
+      areAllUp &&
+      on(1).length > 0 &&
+      on(1).every(isBroken) &&
+      on(2).length > 0 &&
+      on(2).every(isProven)
     const isAdmitted = checker.releases[1]!.isImmediate || world.isCompleted
     if (isDue && !isAdmitted && offer === undefined)
       world.fail('works', screen, `the release is not offered: ${screen.lines[0]}`)

@@ -48,7 +48,8 @@ export class Secret {
   }
 
   async undo(isForced: boolean): Promise<void> {
-    await this.#set(this.changes.at(-2)!.value, isForced)
+    const before = this.changes.at(-2)
+    if (before !== undefined) await this.#set(before.value, isForced)
   }
 
   async #set(value: string, isForced: boolean): Promise<void> {

@@ -149,6 +149,11 @@ test('variables are not suspected of a trouble that has not followed them', (t) 
   const old = failing('one', { ...afterChange, ...applied })
   t.absent(isSuspected([old], rolling), 'a later release may have migrated the data')
   t.ok(isSuspected([old, failing('two', { ...afterSwitch, ...applied })], rolling), 'both fail')
+  const settled = withChanges({ verdict: 'passed', ageMs: 5 * MINUTE })
+  const recent = failing('three', { ...seen('fails', MINUTE), ...applied })
+  const outage = { error: 'ECONNREFUSED' }
+  const inOutage = { ...recent, faults: { ...recent.faults, outage } } as NodeFacts
+  t.alike([isSuspected([recent], settled), isSuspected([inOutage], settled)], [true, false])
   const long = withChanges({ verdict: 'passed', ageMs: 2 * HOUR })
   t.absent(isSuspected([failing('three', { ...seen('fails', MINUTE), ...applied })], long))
   const other = failing('three', { variables: { state: 'waiting', changes: ['aa'] } }, 'other')

@@ -12,7 +12,7 @@ type Changes = Partial<Omit<OutlookFacts, 'view'>> & Partial<OutlookFacts['view'
 /** The outlook's text, followed by its commands. The problems are those of the nodes. */
 function say(changes: Changes): readonly string[] {
   const { nodes = [makeRow('a')], stages = 0, state = 'filling' } = changes
-  const view = { canaries: 0, good: 0, failures: 0, stage: 1, ...changes }
+  const view = { canaries: 0, good: 0, failures: 0, stage: 1, resume: 0, ...changes }
   const releases = [
     { release: 'two', label: 'v2', hasSelector: false, stages },
     { release: 'one', label: 'v1', hasSelector: false }
