@@ -60,8 +60,8 @@ export function suspectedVariables(
   const [tried = []] = [earlier, changes]
     .map((list) => changesOnTrial(node.variables, list))
     .filter(({ length }) => length > 0)
-  const looksLikeOutage = failsOnBoth(node) || Boolean(node.faults?.outage?.error)
-  const withinMs = looksLikeOutage ? settledMs : followsMs
+  const isShared = failsOnBoth(node) || nodes.some((one) => failsOnAnotherVersion(one, node))
+  const withinMs = isShared || node.faults?.outage?.error ? settledMs : followsMs
   const dated = (list: readonly ChangeFacts[], isLast: boolean): readonly ChangeFacts[] =>
     list.map((one) =>
       isLast && gotMs !== null ? { ...one, ageMs: gotMs + (node.ageMs ?? 0) } : one
@@ -69,7 +69,7 @@ export function suspectedVariables(
   const onTrial = dated(tried, true).filter(({ ageMs }) => ageMs >= troubleMs)
   const inForce = dated(applied, tried.length === 0)
     .filter(({ ageMs }) => ageMs >= troubleMs && ageMs < troubleMs + withinMs)
-    .filter((change) => !isVersionLater(channel, node, change))
+    .filter((change) => isShared || !isVersionLater(channel, node, change))
   const suspects = onTrial.length > 0 ? onTrial : inForce
   const lacksThem = ({ variables }: NodeFacts): boolean =>
     variables?.state !== 'trying' && !suspects.some((one) => hasChange(variables, one))
@@ -79,21 +79,18 @@ export function suspectedVariables(
   return { changes: suspects, isOnTrial: onTrial.length > 0 }
 }
 
-/**
- * Whether the node has switched between the change and its trouble, or a later release may have migrated
- * the data. Neither explains a trouble that both versions have.
- */
+/** The failures of a node that rolls back are still those of the version which it leaves. */
+function failsOnAnotherVersion(other: NodeFacts, node: NodeFacts): boolean {
+  const isLeaving = [other, node].some(({ state }) => state === 'rolling-back')
+  return other.release !== node.release && isFailing(other) && !isLeaving
+}
+
+/** Whether the node has switched between the change and its trouble, or a later release may have migrated the data. */
 function isVersionLater(
-  { nodes, releases, rollout }: ChannelFacts,
+  { releases, rollout }: ChannelFacts,
   node: NodeFacts,
   change: ChangeFacts
 ): boolean {
-  // The failures of a node that rolls back are still those of the version which it leaves.
-  const failsOnAnother = (one: NodeFacts): boolean =>
-    one.release !== node.release &&
-    isFailing(one) &&
-    ![one, node].some(({ state }) => state === 'rolling-back')
-  if (failsOnBoth(node) || nodes.some(failsOnAnother)) return false
   const { issuedMs = 0 } = releases.find(({ release }) => release === rollout?.release) ?? {}
   const switchMs = switchAgeMs(node) ?? Infinity
   return issuedMs > change.issuedMs || (switchMs <= change.ageMs && switchMs >= troubleAgeMs(node))

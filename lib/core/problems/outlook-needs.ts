@@ -203,7 +203,7 @@ function heldNodes(facts: OutlookFacts): Need | null {
   return { cause: 'operator', text, remedies: isHold ? [unhold, look] : [look] }
 }
 
-function stall(facts: OutlookFacts): Need {
+function stall(facts: OutlookFacts): Need | null {
   const { view, nodes, release, problems } = facts
   const stop = abort(facts)
   const outage = presentOutage(facts)
@@ -225,13 +225,16 @@ function stall(facts: OutlookFacts): Need {
     const text = `${rise.name} has not risen on ${rise.node}`
     return { cause: 'reading', text, remedies: [showNodes, stop, goOn] }
   }
-  const waiting = nodes.filter((node) => node.target === release)
+  const isAwaited = view.canaries > view.good + view.failures
+  // A node that could not run the release has started it after all.
+  if (!isAwaited && nodes.some((node) => node.release === release && node.state === 'trial'))
+    return null
+  const waiting = nodes.filter((node) => node.target === release && node.reason?.code !== 'place')
   const unable = waiting.filter(({ state }) => state === 'failed' || state === 'waiting')
   const own = problems.filter(({ node }) => unable.some(({ key }) => key === node?.key))
   const look = own[0]?.remedies.slice(0, 1) ?? []
   // Older nodes do not say that a wait is for a block height, where an abort would stop the chain.
   const ends = waiting.some(({ faults }) => isBusy(faults?.waiting)) ? [] : [stop]
-  const isAwaited = view.canaries > view.good + view.failures
   const text = isAwaited
     ? 'a canary has given no result in time'
     : unable.length > 0

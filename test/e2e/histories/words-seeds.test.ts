@@ -42,7 +42,10 @@ const datedSeeds = [
   [205, 'the nodes leave a harmful rollback, after a harmless change of variables'],
   [242, 'a release that has failed is resumed, and then paused'],
   [256, 'error output has ended with an outage'],
-  [261, 'a release with a finding is paused']
+  [261, 'a release with a finding is paused'],
+  [330, 'a rollback meets an outage long after the first variables were set'],
+  [337, 'the only member starts a rollback that it could not run in an outage'],
+  [346, 'a node tries a release again just after a boot']
 ] as const
 
 for (const [seed, situation] of datedSeeds) {

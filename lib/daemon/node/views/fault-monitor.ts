@@ -94,7 +94,8 @@ export class FaultMonitor {
 
   onEvent(event: string, { release, state }: Readonly<Record<string, unknown>>): void {
     if (typeof release !== 'string') return
-    this.#hasAnalysed ||= event === 'analysis'
+    // A retry may follow from a stored finding alone.
+    this.#hasAnalysed ||= event === 'analysis' && state !== 'retrying'
     if (event === 'analysis' && state === 'outage') this.#sharedRelease = release
     if (event === 'analysis' && state === 'passed') this.#sharedRelease = null
     if (event === 'halted') this.#completedMs.delete(release)
@@ -175,7 +176,7 @@ export class FaultMonitor {
     if (running === null || !(isCanary || [app, errors, processes, diagnosis].some(Boolean)))
       return {}
     const isFindingStored =
-      (analysis?.state === 'outage' || analysis?.state === 'verifying') &&
+      ['outage', 'verifying', 'retrying'].includes(analysis?.state ?? '') &&
       !this.#hasAnalysed &&
       this.#since(this.#startedMs) < recomparedMs
     const seen = {
