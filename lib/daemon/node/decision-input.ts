@@ -166,7 +166,8 @@ function quarantineFacts(
       // The retry is due; the release's plan decides whether it is allowed.
       retryAtMs: active ? nextMs : nowMs,
       tries,
-      cannotBuild: code === 'cannot-build'
+      cannotBuild: code === 'cannot-build',
+      isInconclusive: code === 'inconclusive'
     }))
   return { quarantine, retriesRequested: decodeIds(requestedRetries(state)) }
 }

@@ -28,6 +28,14 @@ test('two members do not replace a vanished stage together', slow, async (t) => 
   t.is((await playProof(drawProofHistory(41))).violation, null)
 })
 
+test(
+  'a member on which both versions stay worse does not make room for another',
+  slow,
+  async (t) => {
+    t.is((await playProof(drawProofHistory(95))).violation, null)
+  }
+)
+
 test('a release that damages machines waits until one of them is revoked', slow, async (t) => {
   const world = new ProofWorld({ ...base, servers: 3, followers: 0, appliers: 0, flaw: 'damage' })
   const { started } = world.rules

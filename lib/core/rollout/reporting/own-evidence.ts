@@ -37,7 +37,7 @@ import {
   blocksForFailure,
   hasUnexplainedFailure
 } from './fault-attribution.ts'
-import { hasYieldedTurn, mustWithdraw } from './withdrawal.ts'
+import { hasYieldedTurn, mayBeDamaged, mustWithdraw } from './withdrawal.ts'
 import { checkpoints, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
 import type { CanaryVerdict } from '../../cutover/guard/group-harm.ts'
@@ -236,7 +236,7 @@ function canaryOutcome(
     if (runsAwaitedRelease(context, run))
       return outcomeSince(context, enrolled, context.input.nowMs)
     if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter) return null
-    if (!mustWithdraw(context) && !hasYieldedTurn(context)) return null
+    if (mayBeDamaged(context) || (!mustWithdraw(context) && !hasYieldedTurn(context))) return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]
     return { enrolment: { ...enrolled, seq: withdrawal.seq }, evidence }
   }

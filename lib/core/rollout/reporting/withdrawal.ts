@@ -1,8 +1,10 @@
 /** Decides when a node tells the fleet that it will not run a release, so that nobody waits for it. */
 import { equal } from '../../base/bytes.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
 import { isTooNew } from '../eligibility/min-age.ts'
-import type { RolloutContext } from '../progress/context.ts'
+import { hasPassed } from '../outcome/proof.ts'
+import { canariesOf, type RolloutContext } from '../progress/context.ts'
 import { firstPlaceBlock } from '../progress/first-place.ts'
 import { hasWithdrawn } from '../progress/own-attempt.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
@@ -19,6 +21,20 @@ export function mustWithdraw(context: RolloutContext): boolean {
   if (context.input.node.health?.isUnprobed === true) return true
   // A stage waits only for its quota, and withdrawals would displace its reporters.
   return context.facts.rollout.rules.awaitsEveryMember && isIneligible(context)
+}
+
+/**
+ * Whether both versions stay worse here, and another canary has not passed either. The release may then
+ * damage machines, and a withdrawal would make room for one more.
+ */
+export function mayBeDamaged(context: RolloutContext): boolean {
+  const { input, facts } = context
+  const isWorse = input.node.quarantine.some(
+    ({ release, isInconclusive }) => isInconclusive === true && equal(release, facts.id)
+  )
+  const isOtherUnpassed = (node: Reporter): boolean =>
+    !equal(node.key, input.self.nodeKey) && !hasPassed(node)
+  return isWorse && canariesOf(context).some(isOtherUnpassed)
 }
 
 /**

@@ -265,6 +265,8 @@ export interface Quarantined {
   readonly tries?: number
   /** This machine cannot build the release from its source. */
   readonly cannotBuild?: boolean
+  /** Both versions have measured worse since the release first ran here. */
+  readonly isInconclusive?: boolean
 }
 
 /** An upgrade as recorded in the node's journal. */
