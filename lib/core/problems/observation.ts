@@ -50,7 +50,10 @@ export function worksAgain({ faults }: Observed): boolean {
 
 /** Whether the node's faults are about the past, or may be. */
 export function mayBeOver(node: Observed): boolean {
-  return worksAgain(node) || node.observation?.result === 'unconfirmed'
+  const { result } = node.observation ?? {}
+  // Requests show the end of an outage at once, and a comparison of error output up to two minutes later.
+  const haveRequestsRecovered = node.faults?.errors !== undefined && result === 'works'
+  return worksAgain(node) || haveRequestsRecovered || result === 'unconfirmed'
 }
 
 /** Whether a rollback has failed without blame on the release, and the app has worked since. */

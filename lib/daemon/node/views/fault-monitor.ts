@@ -171,9 +171,12 @@ export class FaultMonitor {
     measured: Measured,
     ages: () => Pick<Observation, 'runningMs' | 'variablesMs'>
   ): Pick<StatusView, 'observation'> {
-    const { app, errors, processes, diagnosis } = faults
+    const { app, errors, processes, diagnosis, behind } = faults
     const isCanary = rollout?.release === running?.release && rollout?.phase !== 'completed'
-    if (running === null || !(isCanary || [app, errors, processes, diagnosis].some(Boolean)))
+    if (
+      running === null ||
+      !(isCanary || [app, errors, processes, diagnosis, behind].some(Boolean))
+    )
       return {}
     const isFindingStored =
       ['outage', 'verifying', 'retrying'].includes(analysis?.state ?? '') &&

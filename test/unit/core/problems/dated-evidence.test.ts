@@ -161,6 +161,24 @@ test('variables are not suspected of a trouble that has not followed them', (t) 
   t.absent(isSuspected(nodes, withChanges({})), 'the previous values fail too')
 })
 
+test('an outage is over once requests succeed, although their output is still compared', (t) => {
+  const regression = { state: 'outage', attempt: 1, finding: 'regression in error output' }
+  const severityAfter = (result: string): string => {
+    const diagnosis = {
+      worksAgain: false,
+      isUnblamed: false,
+      shared: null,
+      risenRoute: null,
+      compared: null
+    }
+    const faults = { errors, regression, diagnosis } as NodeFacts['faults'] & {}
+    return problemOf([
+      nodeOn('one', { target: 'two', state: 'waiting', faults, ...seen(result, 30 * SECOND) })
+    ]).severity
+  }
+  t.alike(['fails', 'works'].map(severityAfter), ['critical', 'warning'])
+})
+
 test('a node that has gone back is behind only since then', (t) => {
   const textsAfter = (runningMs: number): readonly string[] => {
     const faults = { behind: { forMs: HOUR } }
