@@ -1,6 +1,7 @@
 /** The cases in which a rollout does not complete unless a person acts. The first that applies counts. */
 import { isBusy } from '../cutover/guard/wait-text.ts'
 import { blamesTarget, graceMs, type NodeFacts } from './facts.ts'
+import { worksAgain } from './observation.ts'
 import {
   awaitsOperator,
   heldBy,
@@ -208,6 +209,8 @@ function stall(facts: OutlookFacts): Need | null {
   const stop = abort(facts)
   const outage = presentOutage(facts)
   if (outage !== undefined) {
+    // Nodes that could not start the release try it once the outage has ended.
+    if (view.canaries === 0) return null
     const text = 'it has long been unable to pass, and an outage would look the same'
     return { cause: 'outage', text, remedies: [inspect([outage]), stop] }
   }
@@ -231,6 +234,8 @@ function stall(facts: OutlookFacts): Need | null {
     return null
   const waiting = nodes.filter((node) => node.target === release && node.reason?.code !== 'place')
   const unable = waiting.filter(({ state }) => state === 'failed' || state === 'waiting')
+  // After an outage, such a node tries the release again by itself.
+  if (unable.some((node) => worksAgain(node) && node.faults?.diagnosis?.shared)) return null
   const own = problems.filter(({ node }) => unable.some(({ key }) => key === node?.key))
   const look = own[0]?.remedies.slice(0, 1) ?? []
   // Older nodes do not say that a wait is for a block height, where an abort would stop the chain.

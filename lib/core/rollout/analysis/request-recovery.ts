@@ -21,8 +21,7 @@ export function observeOldVersion(
   const control = addSamples(before.control, old)
   const [analysis, recovery] = checkRecovery(
     { ...before, control },
-    old,
-    durationMs,
+    { sample: old, durationMs },
     settings,
     context
   )
@@ -41,8 +40,7 @@ export function observeWithoutRollback(
 ): Analysis {
   const [analysis, recovery] = checkRecovery(
     before,
-    window.new,
-    window.durationMs,
+    { sample: window.new, durationMs: window.durationMs },
     settings,
     context
   )
@@ -77,8 +75,7 @@ export function failsOtherRequests(
  */
 function checkRecovery(
   before: Analysis,
-  sample: Sample,
-  durationMs: number,
+  { sample, durationMs }: { readonly sample: Sample; readonly durationMs: number },
   settings: AnalysisSettings,
   context: AnalysisContext
 ): readonly [Analysis, Recovery | 'fails-otherwise'] {
