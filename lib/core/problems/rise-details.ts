@@ -158,7 +158,10 @@ function risenRoutes(watch: ErrorWatch, rise: Rise): RiseDetails['routes'] {
   return [...since]
     .map(([name, counts]) => {
       const earlier = usual.get(name)
-      const old = earlier === undefined ? null : shareOf(earlier)
+      // One or two failures do not make a route's failures usual.
+      const isKnown =
+        earlier !== undefined && (earlier.requests >= affected.count || earlier[outcome] === 0)
+      const old = isKnown ? shareOf(earlier) : null
       const excess = counts[outcome] - ((old ?? 0) * counts.requests) / PPM
       return { excess, route: { name, measure: outcome, old, new: shareOf(counts) } }
     })
