@@ -66,14 +66,9 @@ export const wordMutants: Readonly<Record<string, Mutant>> = {
     'false'
   ]),
   'history-replayed': mutant(
-    'errors from before a boot are taken for the present',
-    [
-      'daemon/node/analysis/traffic-sampler.js',
-      'this.errors = asPast(this.errors);',
-      "this.riseDetails = { ...this.riseDetails, state: 'failing' }; return;"
-    ],
-    [`${problems}/observation.js`, 'failed.lastMs >= servingSinceMs', 'true'],
-    [`${problems}/observation.js`, 'isFindingStored && ', 'false && ']
+    'unconfirmed failures, as from before a boot, are taken for the present',
+    ['daemon/node/analysis/traffic-sampler.js', 'this.errors = asPast(this.errors);', 'return;'],
+    [`${problems}/observation.js`, 'if (isOpen && !isConfirmed)', 'if (false)']
   ),
   'ended-burst-alarms': mutant('failures that have ended within a long reading raise an alarm', [
     `${problems}/rise-details.js`,
