@@ -275,7 +275,7 @@ async function seedUntilCopied(
   }
   while (!isDone()) {
     await session.withStore('online', count)
-    if (!isDone()) await sleep(clock, 15 * SECOND, signal)
+    if (!isDone()) await sleep(clock, Math.min(15 * SECOND, lastMs - clock.steadyMs()), signal)
   }
   if (watcher.find() !== null) return null
   const { release } = watcher

@@ -41,7 +41,7 @@ export function fewestCopies(copies: readonly PlatformCopies[]): number {
 
 /** A halt ends the wait for copies only once no peer is making one, since a `resume` needs them. */
 export function copyingEndsMs(haltedMs: number, uploadedMs: number): number {
-  return Math.max(haltedMs, uploadedMs) + COPYING_MS
+  return Math.max(haltedMs, uploadedMs + COPYING_MS)
 }
 
 /** Also names the nodes that report running the release, whether or not they count as copies. */
