@@ -148,8 +148,11 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
   // This run has only the peers that `join` saved.
   const halted = await runner.run(...release, ...loopback, '--timeout', '2m')
   t.is(halted.exit, 17)
-  t.is(halted.stdout.match(/failed.*exit status 7/g)?.length, 1, halted.stdout)
-  t.ok(halted.stdout.includes('needs a person: it failed on '), halted.stdout)
+  // The first attempt has its own lines, before the halt.
+  const [, atHalt = ''] = halted.stdout.split('needs a person: it failed on ')
+  t.ok(/failed.*exit status 7/.test(halted.stdout) && atHalt.includes('was halted'), halted.stdout)
+  t.ok((atHalt.match(/exit status 7/g) ?? []).length <= 1, atHalt)
+  t.absent(halted.stdout.includes('no problems are reported'), halted.stdout)
   t.is(await served(), '2')
 
   const publisher = createPublisher({

@@ -10,6 +10,8 @@ import { problemLines, remedyId } from '../../shared/problem-rows.ts'
 const muchChange = { factor: 2, share: 0.05 }
 /** Nodes count their requests every 30 seconds, so they report one outage at different times. */
 const calmMs = 40 * SECOND
+/** A failure also leaves the list during its second attempt. */
+const recurring = new Set<Problem['kind']>(['errors', 'failed', 'regression'])
 
 /** Prints problems to a log: each when it appears, and again when it gets worse or its figure changes much. */
 export class ProblemPrinter {
@@ -19,7 +21,7 @@ export class ProblemPrinter {
   #severities: ReadonlyMap<string, Problem['severity']> = new Map()
   /** By `problemId`, the share of failed requests that the log has last given. */
   #shares: ReadonlyMap<string, number> = new Map()
-  /** When the list last had failed requests; null once the log has said that no problem is left. */
+  /** When the list last had a recurring problem; null once the log has said that no problem is left. */
   #errorsMs: number | null = null
   /** The steps of failures that the text has had since there was last no problem. */
   readonly #failureSteps = new Set<string>()
@@ -80,7 +82,7 @@ export class ProblemPrinter {
 
   /** Whether to say now that no problem is left. */
   #isEnd(problems: readonly Problem[], nowMs = Infinity): boolean {
-    const hasErrors = problems.some(({ kind }) => kind === 'errors') && nowMs < Infinity
+    const hasErrors = problems.some(({ kind }) => recurring.has(kind)) && nowMs < Infinity
     if (problems.length > 0) this.#errorsMs = hasErrors ? nowMs : (this.#errorsMs ?? -Infinity)
     if (problems.length > 0 || this.#errorsMs === null || nowMs < this.#errorsMs + calmMs)
       return false

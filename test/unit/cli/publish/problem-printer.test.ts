@@ -40,3 +40,8 @@ test('the end of the problems is said once, when every node has had the time to 
   const counts = printed(lists, true).map((line) => JSON.parse(line).data.problems.length)
   t.alike(counts, [1, 0, 1, 0], 'JSON has every change at once')
 })
+
+test('a second attempt is not called the end of the problems', (t) => {
+  const failed = { ...failing('a', 1, 'warning'), kind: 'failed', figure: null } as const
+  t.alike(printed([[failed], [], [failed]]), ['problem a: 1', 'problem a: 1'])
+})
