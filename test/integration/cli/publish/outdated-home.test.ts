@@ -29,13 +29,13 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, plain(one)]))
 }
 
-/** Hides what differs between any two runs: times, paths, and ids that the history does not have. */
+/** Hides what differs between any two runs: times, paths, its peer, and ids that the history does not have. */
 function normalise(value: unknown, history: string): unknown {
   return JSON.parse(JSON.stringify(plain(value)), (key, one: unknown) => {
     if (typeof one === 'number') return one > 1e12 || /ageMs|AgeMs/.test(key) ? 'time' : one
     if (typeof one !== 'string') return one
     if (/^[a-z0-9]{20,}$/.test(one)) return history.includes(one) ? one : 'new'
-    return one.replaceAll(/copy-\d+/g, 'copy')
+    return one.replaceAll(/copy-\d+/g, 'copy').replace(/^peer \w{8}$/, 'peer')
   })
 }
 
