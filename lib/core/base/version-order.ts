@@ -6,6 +6,8 @@ const dated = /^(20\d\d-\d\d-\d\d)(.*)$/
 const dottedDate = /^v?(?:20\d\d(?:\d\d){0,2}\.|\d\d\.0[1-9]\b)/i
 /** The year and month of a version such as `2026.1.3` or `26.04.1`, whose last number counts its fixes. */
 const calendarSeries = /^v?(20\d\d\.[1-9]\d?|\d\d\.0[1-9])\b(?!\.0\d)/i
+/** No month has a day 0, so `2026.2.0` shows that such labels are version numbers. */
+const firstOfSeries = /^v?20\d\d\.[1-9]\d?\.0\b/i
 /** A build number or a date. Seven digits or more may otherwise be a commit hash. */
 const counted = /^v?(\d{1,6}|20\d\d[01]\d[0-3]\d)()$/i
 /** A pre-release as other conventions write it, such as `1.2rc1` or `1.2.0~beta`. */
@@ -63,8 +65,9 @@ export function areVersions(a: string, b: string): boolean {
  * `^`, or in their year and month. A date, a build number or a commit hash promises no compatibility.
  */
 export function isSameMajorVersion(a: string, b: string): boolean {
+  const mayBeDates = ![a, b].some((label) => firstOfSeries.test(label))
   const [first, second] = [a, b].map((label) => {
-    if (dottedDate.test(label)) return calendarSeries.exec(label)?.[1] ?? null
+    if (mayBeDates && dottedDate.test(label)) return calendarSeries.exec(label)?.[1] ?? null
     const numbers = numbersOf(dotted.exec(label)?.[1] ?? '')
     // Only zeros, as in `0.0.0-f3a9c1e`, leave the version to the suffix.
     const length = numbers.findIndex((number) => number > 0) + 1

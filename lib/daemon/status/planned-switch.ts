@@ -1,3 +1,4 @@
+/** Tells from a node's status whether its rollout waits for a planned switch. */
 import type { NodeStatus } from './node-status.ts'
 
 /** The rollout looks stalled while every member waits for its hook. */

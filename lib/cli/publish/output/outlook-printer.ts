@@ -1,3 +1,4 @@
+/** Prints the outlook and the problems with which a publisher's status begins. */
 import { formatTable } from '../../../core/base/format-text.ts'
 import { isOtherChannel } from '../../../core/problems/name-nodes.ts'
 import type { Problem } from '../../../core/problems/types.ts'

@@ -1,3 +1,4 @@
+/** When a log repeats a problem, and when it says that none is left. */
 import test from 'brittle'
 import { ProblemPrinter } from '../../../../lib/cli/publish/output/problem-printer.ts'
 import { Output } from '../../../../lib/cli/shared/output.ts'

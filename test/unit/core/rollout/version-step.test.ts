@@ -37,7 +37,9 @@ test('a major version changes the first number other than zero, or has no number
   const hashes = ['0.0.0-abc1234 0.0.0-def5678', '0.0.0+abc1234 0.0.0+def5678']
   same.push('24.0.1 24.10.0', '1.2.3-abc1234 1.2.4-def5678')
   same.push('2026.1.3 2026.1.4', 'v2026.11 2026.11.1', '24.04.1 24.04.2')
-  dates.push('2026.1.3 2026.2.0', '2026.11.03 2026.11.04', '2026.01.13 2026.01.14')
+  same.push('2026.1.3 2026.2.0', '2026.2.0 2026.2.1', '2026.2.0 2026.3.1')
+  major.push('2026.12.3 2027.1.0')
+  dates.push('2026.1.3 2026.2.1', '2026.11.03 2026.11.04', '2026.01.13 2026.01.14')
   for (const pair of [...same, ...major, ...unnumbered, ...dates, ...hashes]) {
     const [a = '', b = ''] = pair.split(' ')
     t.is(isSameMajorVersion(a, b), same.includes(pair), pair)
