@@ -10,7 +10,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import { awaitsPlannedSwitch } from './planned-switch.ts'
-import { rolloutFacts } from './own-problems.ts'
+import { reportedFacts, rolloutFacts } from './own-problems.ts'
 import type { NodeStatus } from './node-status.ts'
 
 interface Sources {
@@ -55,20 +55,9 @@ export function ownOutlook(
 }
 
 function nodeFacts(key: string, name: string, report: StatusReport): OutlookNode {
-  const { kind, state, reason, running, target, rates, rollout, faults = {}, pace } = report
   return {
-    key,
-    name,
-    kind,
-    state,
-    reason,
-    faults,
-    pace,
-    ...(report.observation && { observation: report.observation }),
-    release: running && toZ32(running),
-    target: target && toZ32(target),
-    rates: rates && { ...rates, release: toZ32(rates.release) },
-    rollout: rollout && { release: toZ32(rollout.release) },
+    ...reportedFacts(key, name, report),
+    pace: report.pace,
     ...(report.sharesFailures === false && { withholdsFailures: true })
   }
 }

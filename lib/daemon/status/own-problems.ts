@@ -1,5 +1,5 @@
 /** The list of problems for `ota-node status`: what the publisher's list says about this node. */
-import { releaseFacts, type ChannelFacts } from '../../core/problems/facts.ts'
+import { releaseFacts, type ChannelFacts, type NodeFacts } from '../../core/problems/facts.ts'
 import { listProblems } from '../../core/problems/list-problems.ts'
 import type { Problem } from '../../core/problems/types.ts'
 import { changeFacts } from '../../core/problems/variable-changes.ts'
@@ -16,21 +16,13 @@ export function ownProblems(
   fleet: FleetKnowledge & Pick<ChannelFacts, 'names'> & { readonly pool: Pick<FleetView, 'trials'> }
 ): readonly Problem[] {
   const { channel, node: key, running, rollout, observation, variables } = status
-  const { name, kind, target, state, reason, rates, faults = {} } = report
   const inService = releaseInService(fleet, channel)
   const node = {
-    key,
-    name,
-    kind,
-    state,
-    reason,
-    faults,
+    ...reportedFacts(key, report.name, report),
     rollout,
     ...(observation && { observation }),
     ...(variables && { variables }),
-    release: running?.release ?? null,
-    target: target && toZ32(target),
-    rates: rates && { ...rates, release: toZ32(rates.release) }
+    release: running?.release ?? null
   }
   const facts: ChannelFacts = {
     channel,
@@ -43,6 +35,23 @@ export function ownProblems(
     ...(fleet.names && { names: fleet.names })
   }
   return listProblems({ channels: [facts], isLocal: true })
+}
+
+export function reportedFacts(key: string, name: string, report: StatusReport): NodeFacts {
+  const { kind, state, reason, running, target, rates, rollout, faults = {} } = report
+  return {
+    key,
+    name,
+    kind,
+    state,
+    reason,
+    faults,
+    ...(report.observation && { observation: report.observation }),
+    release: running && toZ32(running),
+    target: target && toZ32(target),
+    rates: rates && { ...rates, release: toZ32(rates.release) },
+    rollout: rollout && { release: toZ32(rollout.release) }
+  }
 }
 
 export function rolloutFacts({ rollout, treatment, node }: StatusView): ChannelFacts['rollout'] {

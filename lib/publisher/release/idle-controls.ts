@@ -1,6 +1,6 @@
 /** Tells when a `widen`, a `resume` or an `abort` would have no effect. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
-import type { StatusReport } from '../../core/records/status-report.ts'
+import { analysisCodes, type StatusReport } from '../../core/records/status-report.ts'
 import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
 import { markOf } from '../../core/evidence/reports/analysis-mark.ts'
 import { isRetrying } from '../../core/evidence/reports/reporter.ts'
@@ -43,6 +43,16 @@ function lackingNodes(
 function waitsToRetry({ faults, reason }: StatusReport): boolean {
   if (faults?.regression !== undefined || faults?.unexplained !== undefined) return true
   return reason?.kind === 'host-fault'
+}
+
+/** A node with a full disk cannot sign a new outcome, so that only its status shows the finding. */
+function reportsFinding({ statuses }: ControlledFleet, { id }: ReleaseFacts): boolean {
+  return statuses.some(
+    ({ report: { running, reason, faults } }) =>
+      running !== null &&
+      equal(running, id) &&
+      (reason?.code === analysisCodes.hold || faults?.finding !== undefined)
+  )
 }
 
 function hasNewerInService(fleet: ControlledFleet, facts: ReleaseFacts): boolean {
@@ -139,6 +149,7 @@ function whyPlanStays(
   const stage = Math.max(1, target)
   if (facts.widenTo >= stage) return `the rollout is already widened that far; ${finish}`
   if (canaries.some(({ live }) => live.tries > 0 || markOf(live) === 'held')) return null
+  if (reportsFinding(fleet, facts)) return null
   if (!rules.hasStages)
     return `the rollout goes node by node, and nothing is known to block it; ${finish}`
   // An intermittent plan fills a stage with nodes from later ones.

@@ -45,7 +45,8 @@ const datedSeeds = [
   [261, 'a release with a finding is paused'],
   [330, 'a rollback meets an outage long after the first variables were set'],
   [337, 'the only member starts a rollback that it could not run in an outage'],
-  [346, 'a node tries a release again just after a boot']
+  [346, 'a node tries a release again just after a boot'],
+  [441, 'a node with a full disk has a finding']
 ] as const
 
 for (const [seed, situation] of datedSeeds) {
