@@ -1,6 +1,6 @@
 /** A good release and one outage, which the canary analysis sees in requests, output or activity. */
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import { hasPassed } from '../../../lib/core/rollout/analysis/analysis.ts'
+import { asksAboutRegression, hasPassed } from '../../../lib/core/rollout/analysis/analysis.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { AnalysedNode, route, type Behaviour } from './analysis.ts'
 import { activityAt, queues } from './queues.ts'
@@ -58,7 +58,9 @@ export function playMeasuredOutage(seed: number): string | null {
     const { state } = node.analysis
     const isOver = nowMs > fromMs + forMs + 2 * MINUTE
     if (isOver && hasPassed(node.analysis) && node.view.hold === null) return null
-    if (state === 'regressed' || state === 'retrying') {
+    // As in the daemon, a node that asks the signers keeps the release.
+    const isLeaving = state === 'regressed' && !asksAboutRegression(node.analysis)
+    if (isLeaving || state === 'retrying') {
       ;[isNew, switchedMs] = [state === 'retrying', nowMs]
       if (isNew) node.upgrade(precedent)
       else node.rollBack()
