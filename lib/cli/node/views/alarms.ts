@@ -51,7 +51,8 @@ export const noPreviousText = 'the release failed, and there is no previous vers
 /** Returns the description of an alarm, or a pointer to the documentation. */
 export function describeAlarm(
   code: string,
-  node?: OtherReleases & Partial<Pick<StatusView, 'faults' | 'wayBack' | 'app' | 'analysis'>>
+  node?: OtherReleases &
+    Partial<Pick<StatusView, 'faults' | 'wayBack' | 'app' | 'analysis' | 'state'>>
 ): string {
   if (code === 'HEALTH_FAILED' && probeFault(node?.faults?.parts) !== undefined)
     return "the app's health is unknown: another instance answers its probes; stop that copy, or see --listen"
@@ -63,6 +64,8 @@ export function describeAlarm(
     return `${recoveredText}; the node goes on by itself`
   if (code === 'TAKE_BACK_FAILED' && node?.faults?.diagnosis?.isUnblamed === true)
     return 'the rollback failed: the node keeps trying by itself; see ota-node why'
+  if (code === 'APP_DOWN' && node?.state === 'back')
+    return 'the node is rolling back, and the previous version is not ready yet'
   if (code === 'NOTHING_PERMITTED' && node?.wayBack === 'none')
     return 'the release was stopped, but this node cannot go back: wait for the signers to release a fix'
   return Object.hasOwn(descriptions, code) ? (descriptions[code as Code] ?? fallback) : fallback

@@ -70,7 +70,9 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   if (view.machine !== undefined) rows.push(...deploymentRows(view.machine))
   if (view.self) rows.push(...selfUpdateRows(view.self))
   rows.push(...rolloutRows(view))
-  rows.push(...namedRows('analysis', clauseLines(view.analysis?.text).map(escapeText)))
+  // The analysis learns of a rollback only when that has ended.
+  if (view.state !== 'back' || view.analysis?.state !== 'regressed')
+    rows.push(...namedRows('analysis', clauseLines(view.analysis?.text).map(escapeText)))
   rows.push(...namedRows('judged by', checkTexts(view)))
   if (view.faults?.peerTest?.state === 'unreachable')
     rows.push(['peer tests', `${unreachableText}; that is normal, and the node upgrades untested`])

@@ -159,6 +159,16 @@ test('a hold, a fork, a quarantine and every alarm are shown', (t) => {
   )
 })
 
+test('during a rollback, status says neither that nothing runs nor that the node stays', (t) => {
+  const analysis = { state: 'regressed', text: 'regression in errors, not rolled back' } as never
+  const view: NodeStatus = { ...fresh, trust, analysis, worst: 'APP_DOWN', alarms: ['APP_DOWN'] }
+  const untrue = /not running|not rolled back/g
+  const textOf = (state: NodeStatus['state']): string => statusLines({ ...view, state }).join('\n')
+  t.is(textOf('idle').match(untrue)?.length, 2)
+  t.absent(textOf('back').match(untrue))
+  t.ok(textOf('back').includes('APP_DOWN: the node is rolling back'))
+})
+
 const freshLine = (freshness: StatusView['freshness']): string | undefined =>
   row({ ...fresh, trust, freshness }, 'freshness')
 
