@@ -21,13 +21,16 @@ export function blockedCanary(subject: Subject): Omit<Problem, 'channel' | 'node
   )
   // A machine that is off is the likelier cause, also of the failures of the other members.
   const silent = members.filter(({ state }) => state === 'silent')
-  const waysOut = `${silent.length > 0 ? 'repair that, or ' : ''}run "${stop.command}" or "${widen.command}"`
+  const waysOut = `it goes on once that is repaired; otherwise run "${stop.command}" or "${widen.command}"`
+  // A member that answers has its own failure to show, and is not to be revoked.
+  const repair = memberRemedies(subject, silent) ?? []
+  const inspect = silent.length > 0 ? [] : (memberRemedies(subject, members) ?? []).slice(0, 1)
   return {
     kind: 'canary',
     severity: silent.length === members.length ? 'warning' : 'critical',
     release,
     text: `the rollout is blocked: since this canary started ${label}, its group has lost ${lost}; ${waysOut}`,
     figure: { value: Math.round(forMs / SECOND), unit: 'seconds' },
-    remedies: [...(memberRemedies(subject, silent) ?? []), stop, widen]
+    remedies: [...repair, stop, widen, ...inspect]
   }
 }

@@ -1,4 +1,5 @@
 /** The cases in which a rollout does not complete unless a person acts. The first that applies counts. */
+import { SECOND } from '../base/units.ts'
 import { isBusy } from '../cutover/guard/wait-text.ts'
 import { blamesTarget, graceMs, type NodeFacts } from './facts.ts'
 import { worksAgain } from './observation.ts'
@@ -132,14 +133,19 @@ function openFailures(facts: OutlookFacts): Need | null {
 
 /** A node keeps the release, but does not pass it. Without such a problem, a check is only pending. */
 function finding(facts: OutlookFacts): Need | null {
-  if (facts.view.obstacle?.kind !== 'finding') return null
-  const problems = problemsWith(facts, 'canary', 'resources')
+  // A canary whose members are only silent reports no finding, and does not pass either.
+  const problems =
+    facts.view.obstacle?.kind === 'finding'
+      ? problemsWith(facts, 'canary', 'resources')
+      : problemsWith(facts, 'canary').filter(
+          ({ figure }) => (figure?.value ?? 0) * SECOND >= graceMs
+        )
   const [first] = problems
   if (first === undefined) return null
   const names = namesOf(problems.flatMap(({ kind, node }) => (kind === first.kind && node) || []))
   const { remedies } = first
   if (first.kind === 'canary') {
-    const text = `other members have been unavailable since ${names} installed it`
+    const text = `other members have been unavailable since ${names} installed it, and it waits until they are back`
     return { cause: 'members', text, remedies }
   }
   const text = `it measures worse on ${names}, and only a person can tell whether that is intended`

@@ -32,6 +32,8 @@ export function findWait(facts: OutlookFacts): Wait {
   if (held.length > 0)
     return waitFor('operator', `the operator of ${namesOf(held)}, but for a few hours at most`)
   if (presentOutage(facts) !== undefined) return waitFor('outage', 'the outage to end')
+  if (problemsWith(facts, 'canary').length > 0)
+    return waitFor('members', 'the members that have become unavailable')
   const retry = findRetry(facts)
   if (retry !== null) return retry
   const rise = awaitedRise(facts)

@@ -10,7 +10,6 @@ import {
   readReleasedRemedy,
   replaceSignersAdvice
 } from '../../../core/records/released-sentences.ts'
-import { signersOnlyText } from '../../../host/deploy/diagnostics/finding.ts'
 
 const explain = remedy('to see the details', { kind: 'node-why' })
 const rollBack = remedy('to return this node to the previous version', { kind: 'node-rollback' })
@@ -40,7 +39,9 @@ function withOwnRemedies(problem: Problem, { running, previous, wayBack }: NodeS
     previous !== null && wayBack !== 'none' && problem.release === running?.release
   const all = problem.remedies.map((one) => ({ ...readReleasedRemedy(one.command), ...one }))
   const own = all.filter(({ audience }) => audience === 'operator')
-  const withdraws = all.some(({ kind }) => withdrawals.has(kind))
+  // If other members are merely off, a rollback would stop one more of them for nothing.
+  const awaitsMembers = problem.kind === 'canary' && problem.severity === 'warning'
+  const withdraws = !awaitsMembers && all.some(({ kind }) => withdrawals.has(kind))
   const isOffered = own.some(({ kind }) => kind === rollBack.kind)
   const mayRollBack = withdraws && !isOffered && canRollBack
   const remedies = [...own, ...(mayRollBack ? [rollBack] : [])]
@@ -48,5 +49,5 @@ function withOwnRemedies(problem: Problem, { running, previous, wayBack }: NodeS
 }
 
 export function withoutSignersAdvice(line: string): string {
-  return replaceSignersAdvice(line, signersOnlyText)
+  return replaceSignersAdvice(line, "the network's signers can change that")
 }

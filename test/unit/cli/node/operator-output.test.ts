@@ -16,20 +16,23 @@ test('advice for signers is left out, and the diagnosis stays', (t) => {
   const cases = [
     [
       '1 failed; to stop it, run: ota-publish abort abc; to go on, run: ota-publish widen abc',
-      /^1 failed; only/
+      /^1 failed; the network's signers/
     ],
-    ['  to stop it, run: ota-publish abort abc; to go on, run: ota-publish widen abc', /^ {2}only/],
+    [
+      '  to stop it, run: ota-publish abort abc; to go on, run: ota-publish widen abc',
+      /^ {2}the network's signers/
+    ],
     ['it waits for a recovery or for ota-publish widen --all', /or for the signers$/],
     [
       '2.0.0 is queued; publishers skip the queue with --supersedes abc',
-      /^2\.0\.0 is queued; only/
+      /^2\.0\.0 is queued; the network's signers/
     ],
     [
       'it exited; it cannot write db: list the file under "persist" in ota.json',
-      /cannot write db; only/
+      /cannot write db; the network's signers/
     ],
-    [describeAlarm('NOT_PERSISTED'), /delete them if they are not needed; only/],
-    [port ?? '', /5002.*--listen rpc=tcp:HOST:PORT; only/]
+    [describeAlarm('NOT_PERSISTED'), /delete them if they are not needed; the network's signers/],
+    [port ?? '', /5002.*--listen rpc=tcp:HOST:PORT; the network's signers/]
   ] as const
   for (const [line, expected] of cases) {
     const shown = withoutSignersAdvice(line)
@@ -39,9 +42,9 @@ test('advice for signers is left out, and the diagnosis stays', (t) => {
     t.is(withoutSignersAdvice(line), line)
 })
 
-const commandsFor = (facts: object): readonly string[] => {
+const commandsFor = (facts: object, about: object = {}): readonly string[] => {
   const remedies = [{ purpose: 'to stop it', command: 'ota-publish abort new' }]
-  const problems = [{ release: 'new', remedies }] as unknown as Problem[]
+  const problems = [{ release: 'new', remedies, ...about }] as unknown as Problem[]
   const status = {
     problems,
     running: { release: 'new' },
@@ -58,6 +61,9 @@ test("a problem's remedies are the operator's own, unless the network is private
   t.alike(commandsFor({ isPublic: true }), ['ota-node rollback'])
   t.alike(commandsFor({ isPublic: true, wayBack: 'none' }), ['ota-node why'])
   t.alike(commandsFor({ isPublic: true, running: { release: 'old' } }), ['ota-node why'])
+  const lost = (severity: string) => commandsFor({ isPublic: true }, { kind: 'canary', severity })
+  t.alike(lost('critical'), ['ota-node rollback'])
+  t.alike(lost('warning'), ['ota-node why'], 'no further member is stopped for one that is off')
 })
 
 test('a kill is shown in its place in the history, and in status until more time is allowed', (t) => {

@@ -81,6 +81,27 @@ const waiting = (forMs: number, state: string) => {
   return say({ nodes, awaitedMembers: 'b' })
 }
 
+const losing = (forMs: number, state: string, changes: Changes = {}) => {
+  const nodes = [canary({ faults: { canary: { forMs, members: [{ key: 'bbbbbbbb', state }] } } })]
+  const awaitedNodes = { ...named('a'), action: 'report' } as const
+  return say({ nodes, canaries: 1, awaitedNodes, ...changes })
+}
+
+test('a canary that has lost a member waits for that member, and the first hint is about it', (t) => {
+  const needs =
+    'v2 needs a person: other members have been unavailable since a installed it, and it waits until they are back'
+  const others = ['ota-publish abort two', 'ota-publish widen two --all']
+  t.alike(losing(20 * SECOND, 'silent'), waits('the members that have become unavailable'))
+  t.alike(losing(3 * MINUTE, 'silent'), [
+    needs,
+    'ota-node doctor',
+    'ota-publish revoke bbbbbbbb',
+    ...others
+  ])
+  const obstacle = { kind: 'finding', nodes: named('a') } as const
+  t.alike(losing(20 * SECOND, 'down', { obstacle }), [needs, 'ota-publish why bbbbbbbb', ...others])
+})
+
 test('a group that cannot move needs a person once a restart would be over', (t) => {
   t.alike(waiting(10 * SECOND, 'silent'), waits('b'))
   t.alike(waiting(5 * MINUTE, 'restarting'), waits('b'))
