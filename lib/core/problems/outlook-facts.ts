@@ -6,7 +6,11 @@ import { listNodes, type NamedNodes } from '../rollout/state/node-names.ts'
 import type { NodeFacts } from './facts.ts'
 import type { Problem } from './types.ts'
 
-export type OutlookNode = NodeFacts & { readonly pace?: NodePace | undefined }
+export type OutlookNode = NodeFacts & {
+  readonly pace?: NodePace | undefined
+  /** The node whose own status is shown. */
+  readonly isSelf?: true
+}
 
 export interface OutlookFacts {
   readonly channel: string
@@ -57,7 +61,7 @@ export function awaitsOperator({ state, reason, faults }: NodeFacts): boolean {
 }
 
 /** The nodes whose turn it is, or whose results are awaited, if each lacks the release and awaits its operator. */
-export function heldCanaries({ view, nodes, release }: OutlookFacts): readonly NodeFacts[] {
+export function heldCanaries({ view, nodes, release }: OutlookFacts): readonly OutlookNode[] {
   const { action, keys = [], count } = view.awaitedNodes ?? {}
   if (action !== 'upgrade' && action !== 'report' && action !== 'retry') return []
   const held = nodes.filter(
@@ -88,7 +92,7 @@ export function presentOutage(
 export function heldBy(
   { nodes, release, view }: OutlookFacts,
   isHeld: (node: NodeFacts) => boolean
-): readonly NodeFacts[] {
+): readonly OutlookNode[] {
   const others = nodes.filter((node) => node.release !== release)
   return view.canaries <= view.good + view.failures && others.every(isHeld) ? others : []
 }

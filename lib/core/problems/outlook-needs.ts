@@ -11,7 +11,8 @@ import {
   namesOf,
   presentOutage,
   problemsWith,
-  type OutlookFacts
+  type OutlookFacts,
+  type OutlookNode
 } from './outlook-facts.ts'
 import { awaitedRise } from './outlook-waits.ts'
 import { nextWiden, remedy, type Remedy } from './remedy.ts'
@@ -188,7 +189,7 @@ function blockedGroup({ nodes, problems, release }: OutlookFacts): Need | null {
  * Once the release has passed somewhere, the rollout completes without such nodes. It also skips a
  * canary in the end, unless that one owes a second attempt.
  */
-function awaitedOperators(facts: OutlookFacts): readonly NodeFacts[] {
+function awaitedOperators(facts: OutlookFacts): readonly OutlookNode[] {
   const { view, nodes, release } = facts
   const canaries = heldCanaries(facts)
   if (canaries.length > 0 && view.awaitedNodes?.action === 'retry') return canaries
@@ -202,10 +203,11 @@ function heldNodes(facts: OutlookFacts): Need | null {
   const held = awaitedOperators(facts)
   const [first] = held
   if (first === undefined) return null
-  const purpose = `to see what ${first.name} waits for, on that server`
+  const where = first.isSelf === true ? '' : ', on that server'
+  const purpose = `to see what ${first.name} waits for${where}`
   const look = first.kind === 'library' ? showNodes : remedy(purpose, { kind: 'node-why' })
   const isHold = first.kind === 'daemon' && first.reason?.code === 'hold'
-  const unhold = remedy(`to let ${first.name} install it, on that server`, { kind: 'node-unhold' })
+  const unhold = remedy(`to let ${first.name} install it${where}`, { kind: 'node-unhold' })
   const text = `it waits for the operator of ${namesOf(held)}`
   return { cause: 'operator', text, remedies: isHold ? [unhold, look] : [look] }
 }

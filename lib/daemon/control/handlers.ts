@@ -355,8 +355,13 @@ const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<obje
   rollback: async (node, args) => {
     const force = args['force'] === 'yes'
     const acceptLoss = args['accept-loss'] === 'yes'
-    const result = await node.rollback({ to: args['to'] ?? null, acceptLoss, force })
+    const options = { to: args['to'] ?? null, acceptLoss, force }
+    const { hadGoneBack, ...result } = await node.rollback(options)
     const { from, to, leaves, needsRestore } = result
+    if (hadGoneBack) {
+      const message = `the node had already gone back to ${shortId(to)}, and stays on it; it will not try ${shortId(from)} again`
+      return { ...result, message }
+    }
     const kept = leaves === null ? '' : `; newer data is kept in generation ${leaves}`
     const suffix = needsRestore
       ? `; that version cannot read the data, so stop the node and restore the data from a backup now`

@@ -37,7 +37,7 @@ export function ownOutlook(
     inService: null,
     nodes: others
   }
-  const self = nodeFacts(status.node, 'this node', report)
+  const self: OutlookNode = { ...nodeFacts(status.node, 'this node', report), isSelf: true }
   const own = problems.map((one) => ({
     ...one,
     node: one.node && { key: self.key, name: self.name }

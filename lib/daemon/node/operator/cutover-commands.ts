@@ -33,6 +33,8 @@ export interface RollbackOptions {
 
 /** The z32 ids of both releases, and the state generation left behind, if any. */
 export interface RollbackResult {
+  /** The node had left `from` by itself, so the command has only ruled out another attempt. */
+  readonly hadGoneBack?: true
   readonly from: string
   readonly to: string
   readonly leaves: string | null
@@ -54,12 +56,14 @@ export async function rollBack(
   { to = null, acceptLoss = false }: RollbackOptions,
   { underAnalysis = null, canMigrateDown = true, isConverted = false }: RollbackFacts = {}
 ): Promise<RollbackResult> {
-  const { pointer, noRollbackTo, suspended } = executor.state
+  const { pointer, op, noRollbackTo, suspended } = executor.state
   const prev = pointer?.prev ?? null
   const left = releaseToRetry(executor.state, underAnalysis)
   const isBack = left !== null && pointer !== null && pointer.release.startsWith(to ?? '')
-  if (isBack && (await executor.dispatch({ tag: 'rollback', underAnalysis })))
-    return { from: left, to: pointer.release, leaves: null }
+  if (isBack && (await executor.dispatch({ tag: 'rollback', underAnalysis }))) {
+    const result = { from: left, to: pointer.release, leaves: null }
+    return op?.state === 'back' || op?.state === 'stuck' ? result : { ...result, hadGoneBack: true }
+  }
   if (pointer === null || prev === null) {
     throw new OtaError('ROLLBACK_REFUSED', 'there is no previous version to roll back to')
   }

@@ -189,7 +189,7 @@ test('an operator can make the rollback of the analysis final', async (t) => {
   await node.publish()
   await node.run(8 * MINUTE)
   t.alike(await node.state(), [1, 'outage'])
-  await node.rollBack()
+  t.ok((await node.rollBack()).hadGoneBack, 'the result says that no version changes')
   isDown = false
   await node.restart()
   await node.run(40 * MINUTE)
