@@ -6,8 +6,7 @@ const dated = /^(20\d\d-\d\d-\d\d)(.*)$/
 const dottedDate = /^v?(?:20\d\d(?:\d\d){0,2}\.|\d\d\.0[1-9]\b)/i
 /** The year and month of a version such as `2026.1.3` or `26.04.1`, whose last number counts its fixes. */
 const calendarSeries = /^v?(20\d\d\.[1-9]\d?|\d\d\.0[1-9])\b(?!\.0\d)/i
-/** No month has a day 0, so `2026.2.0` shows that such labels are version numbers. */
-const firstOfSeries = /^v?20\d\d\.[1-9]\d?\.0\b/i
+const yearMonthDay = /^v?(20\d\d|\d\d)\.(\d+)(?:\.(\d+))?/i
 /** A build number or a date. Seven digits or more may otherwise be a commit hash. */
 const counted = /^v?(\d{1,6}|20\d\d[01]\d[0-3]\d)()$/i
 /** A pre-release as other conventions write it, such as `1.2rc1` or `1.2.0~beta`. */
@@ -65,7 +64,7 @@ export function areVersions(a: string, b: string): boolean {
  * `^`, or in their year and month. A date, a build number or a commit hash promises no compatibility.
  */
 export function isSameMajorVersion(a: string, b: string): boolean {
-  const mayBeDates = ![a, b].some((label) => firstOfSeries.test(label))
+  const mayBeDates = ![a, b].some(isNoDate)
   const [first, second] = [a, b].map((label) => {
     if (mayBeDates && dottedDate.test(label)) return calendarSeries.exec(label)?.[1] ?? null
     const numbers = numbersOf(dotted.exec(label)?.[1] ?? '')
@@ -74,6 +73,15 @@ export function isSameMajorVersion(a: string, b: string): boolean {
     return length === 0 ? null : numbers.slice(0, length).join('.')
   })
   return first !== null && first === second
+}
+
+/** One label such as `2026.2.0`, `2024.0.1`, `2026.1` or `26.04` shows that a project numbers its versions so. */
+function isNoDate(label: string): boolean {
+  const [, year, month = '', day] = yearMonthDay.exec(label) ?? []
+  if (year === undefined) return false
+  if (Number(month) < 1 || Number(month) > 12) return true
+  if (day === undefined) return year.length === 2 || month.length === 1
+  return Number(day) < 1 || Number(day) > 31
 }
 
 function numbersOf(text: string): readonly number[] {
