@@ -22,9 +22,10 @@ export function blockedCanary(subject: Subject): Omit<Problem, 'channel' | 'node
   // A machine that is off is the likelier cause, also of the failures of the other members.
   const silent = members.filter(({ state }) => state === 'silent')
   const waysOut = `it goes on once that is repaired; otherwise run "${stop.command}" or "${widen.command}"`
-  // A member that answers has its own failure to show, and is not to be revoked.
+  // A member that answers has its own failure to show, and is not to be revoked. Only signers can ask it.
   const repair = memberRemedies(subject, silent) ?? []
-  const inspect = silent.length > 0 ? [] : (memberRemedies(subject, members) ?? []).slice(0, 1)
+  const inspect =
+    silent.length > 0 || subject.isLocal ? [] : (memberRemedies(subject, members) ?? []).slice(0, 1)
   return {
     kind: 'canary',
     severity: silent.length === members.length ? 'warning' : 'critical',
