@@ -290,7 +290,7 @@ async function seedUntilCopied(
   }
   if (halt !== null) {
     const { result, summary, message } = halt
-    return { data: { ...counted, result, summary }, code: 'HALTED', message }
+    return { data: { ...counted, have, need, result, summary }, code: 'HALTED', message }
   }
   throw new OtaError(
     'NOT_SEEDED',

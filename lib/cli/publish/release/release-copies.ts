@@ -10,6 +10,8 @@ import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts
 const NAMES_SHOWN = 10
 /** The time in which a peer must go on with its download, or finish its copy. */
 const COPYING_MS = 25 * SECOND
+/** A seeder that a script starts beside the release may connect only after a quick halt. */
+const LATE_SEEDER_MS = 15 * SECOND
 
 export type PlatformCopies = {
   readonly platform: string
@@ -41,7 +43,7 @@ export function fewestCopies(copies: readonly PlatformCopies[]): number {
 
 /** A halt ends the wait for copies only once no peer is making one, since a `resume` needs them. */
 export function copyingEndsMs(haltedMs: number, uploadedMs: number): number {
-  return Math.max(haltedMs, uploadedMs + COPYING_MS)
+  return Math.max(haltedMs + LATE_SEEDER_MS, uploadedMs + COPYING_MS)
 }
 
 /** Also names the nodes that report running the release, whether or not they count as copies. */

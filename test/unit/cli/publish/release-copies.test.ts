@@ -31,6 +31,6 @@ test('--seeds counts the platform with the fewest copies, and names the peers of
 
 test('after a halt, --seeds waits for as long as a peer downloads', (t) => {
   t.is(copyingEndsMs(Infinity, -Infinity), Infinity, 'no halt')
-  t.is(copyingEndsMs(60_000, -Infinity), 60_000)
+  t.is(copyingEndsMs(60_000, -Infinity), 75_000, 'a seeder may still connect')
   t.is(copyingEndsMs(60_000, 300_000), 325_000)
 })
