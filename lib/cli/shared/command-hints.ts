@@ -27,8 +27,7 @@ export type HintCompleter = (text: string, forOthers?: readonly string[]) => str
 /**
  * Returns a function that makes the commands in a text work where it is printed: they get the home
  * and network flags of this invocation, and `npx` if it was used. `--home DIR` is a placeholder.
- * Commands that name another home or follow "on that server" stay as they are, and so do those listed
- * in `forOthers`.
+ * Commands that name another home stay as they are, and so do those listed in `forOthers`.
  */
 export function createHintCompleter(
   program: HintedProgram,
@@ -37,7 +36,7 @@ export function createHintCompleter(
   const { commands, aliases = {} } = program
   const names = [...commands.map(({ name }) => name), ...Object.keys(aliases)]
   const choices = names.toSorted((a, b) => b.length - a.length).join('|')
-  const pattern = `(?<!on that server(?:, run)?: )\\b${program.name} (${choices})(?![\\w-])(?! --home (?!DIR))(?: --home DIR)?(${argumentsPattern})`
+  const pattern = `\\b${program.name} (${choices})(?![\\w-])(?! --home (?!DIR))(?: --home DIR)?(${argumentsPattern})`
   const networkFlags = (name: string | undefined): readonly string[] => {
     const command = commands.find((one) => one.name === (aliases[name ?? '']?.[0] ?? name))
     const flags = Object.entries(command?.flags ?? {})

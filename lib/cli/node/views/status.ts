@@ -69,10 +69,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   if (view.variables) rows.push(['variables', escapeText(variablesText(view.variables))])
   if (view.machine !== undefined) rows.push(...deploymentRows(view.machine))
   if (view.self) rows.push(...selfUpdateRows(view.self))
-  rows.push(...rolloutRows(view))
-  // The analysis learns of a rollback only when that has ended.
-  if (view.state !== 'back' || view.analysis?.state !== 'regressed')
-    rows.push(...namedRows('analysis', clauseLines(view.analysis?.text).map(escapeText)))
+  rows.push(...rolloutRows(view), ...analysisRows(view))
   rows.push(...namedRows('judged by', checkTexts(view)))
   if (view.faults?.peerTest?.state === 'unreachable')
     rows.push(['peer tests', `${unreachableText}; that is normal, and the node upgrades untested`])
@@ -224,6 +221,12 @@ function approvalRows({ shadows, votes, endorsement }: Partial<ApprovalsView>) {
   if (votes) rows.push(['votes', escapeText(votes.text)])
   if (endorsement) rows.push(['endorsement', escapeText(endorsement.text)])
   return rows
+}
+
+/** The analysis learns of a rollback only when that has ended. */
+function analysisRows({ state, analysis }: NodeStatus): Row[] {
+  if (state === 'back' && analysis?.state === 'regressed') return []
+  return namedRows('analysis', clauseLines(analysis?.text).map(escapeText))
 }
 
 /** Explains a restart requested by the rollout plan, so that it is not mistaken for a crash. */

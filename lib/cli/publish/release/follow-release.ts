@@ -51,6 +51,7 @@ import {
   copyLines,
   fewestCopies,
   findCopies,
+  standingHalt,
   type PlatformCopies
 } from './release-copies.ts'
 import { coresOf } from '../../../core/records/authority/platforms.ts'
@@ -265,7 +266,7 @@ async function seedUntilCopied(
       const list = observer.nodes.read()
       holders = findCopies(peer, artifacts, list)
       out.progress('waiting for copies', `${fewestCopies(holders)} of ${need}`)
-      halt = findHalt(observer, watcher.release, list)
+      halt = findHalt(observer, watcher.release, list, halt)
       haltedMs = halt === null ? Infinity : Math.min(haltedMs, clock.steadyMs())
       const uploadedMs = peer.store.lastUploadMs(artifacts.flatMap(coresOf))
       // Peers that already have it must get the time to connect and say so.
@@ -305,11 +306,12 @@ async function seedUntilCopied(
 function findHalt(
   observer: RolloutObserver,
   release: KnownRelease,
-  list: NodeList
+  list: NodeList,
+  earlier: RolloutVerdict | null
 ): RolloutVerdict | null {
   const status = observer.poll(list).find(({ channel }) => channel === release.body.channel)
   const verdict = rolloutVerdict(release, status, observer.outcomeOf(release))
-  return verdict?.result === 'halted' || verdict?.result === 'aborted' ? verdict : null
+  return standingHalt(earlier, verdict, status?.state)
 }
 
 /**

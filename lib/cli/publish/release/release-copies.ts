@@ -4,14 +4,14 @@ import { escapeText } from '../../../core/base/format-text.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { Artifact } from '../../../core/records/authority/release.ts'
 import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
+import type { RolloutState } from '../../../publisher/fleet/rollout-state.ts'
 import type { NodeList } from '../../../publisher/fleet/types.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
+import type { RolloutVerdict } from '../../../publisher/release/rollout-result.ts'
 
 const NAMES_SHOWN = 10
-/** The time in which a peer must go on with its download, or finish its copy. */
+/** The time in which a peer must begin or go on with its download, or finish its copy. */
 const COPYING_MS = 25 * SECOND
-/** A seeder that a script starts beside the release may connect only after a quick halt. */
-const LATE_SEEDER_MS = 15 * SECOND
 
 export type PlatformCopies = {
   readonly platform: string
@@ -43,7 +43,17 @@ export function fewestCopies(copies: readonly PlatformCopies[]): number {
 
 /** A halt ends the wait for copies only once no peer is making one, since a `resume` needs them. */
 export function copyingEndsMs(haltedMs: number, uploadedMs: number): number {
-  return Math.max(haltedMs + LATE_SEEDER_MS, uploadedMs + COPYING_MS)
+  return Math.max(haltedMs, uploadedMs) + COPYING_MS
+}
+
+/** While no peer is connected there is no verdict, which does not mean that the halt was lifted. */
+export function standingHalt<Verdict extends Pick<RolloutVerdict, 'result'>>(
+  earlier: Verdict | null,
+  verdict: Verdict | null,
+  state: RolloutState | undefined
+): Verdict | null {
+  if (verdict?.result === 'halted' || verdict?.result === 'aborted') return verdict
+  return state === 'unknown' ? earlier : null
 }
 
 /** Also names the nodes that report running the release, whether or not they count as copies. */

@@ -3,7 +3,8 @@ import {
   copyingEndsMs,
   copyLines,
   fewestCopies,
-  findCopies
+  findCopies,
+  standingHalt
 } from '../../../../lib/cli/publish/release/release-copies.ts'
 import type { Artifact } from '../../../../lib/core/records/authority/release.ts'
 import { toShortZ32 } from '../../../../lib/core/trust/z32.ts'
@@ -31,6 +32,14 @@ test('--seeds counts the platform with the fewest copies, and names the peers of
 
 test('after a halt, --seeds waits for as long as a peer downloads', (t) => {
   t.is(copyingEndsMs(Infinity, -Infinity), Infinity, 'no halt')
-  t.is(copyingEndsMs(60_000, -Infinity), 75_000, 'a seeder may still connect')
+  t.is(copyingEndsMs(60_000, -Infinity), 85_000, 'a seeder may still connect')
   t.is(copyingEndsMs(60_000, 300_000), 325_000)
+})
+
+test('a halt stands while no peer is connected, and ends with a resume', (t) => {
+  const halted = { result: 'halted' } as const
+  t.is(standingHalt(null, halted, 'halted'), halted)
+  t.is(standingHalt(halted, null, 'unknown'), halted)
+  t.is(standingHalt(halted, null, 'filling'), null)
+  t.is(standingHalt(null, null, 'unknown'), null)
 })

@@ -208,12 +208,6 @@ test('hints repeat the --home and --config flags of the command', (t) => {
   t.is(hintFor(see, 'status', '--home', '/srv/a'), `${see} --home /srv/a`)
   t.is(hintFor(see, '--home=/srv/a b', 'status'), `${see} --home '/srv/a b'`)
   t.is(hintFor(see, 'run', '--', '--home', '/srv/a'), see, 'app arguments are ignored')
-  const elsewhere = 'to check, on that server: ota-node config check'
-  t.is(
-    hintFor(elsewhere, 'status', '--home', '/srv/a'),
-    elsewhere,
-    'another server has its own home'
-  )
   const two = 'mend it, then: ota-node config check, then ota-node run --home DIR'
   t.is(
     hintFor(two, '--config', 'x.toml', 'status', '--home', 'h'),
