@@ -348,10 +348,7 @@ function behind(subject: Subject): Finding | null {
   // Followers are spread on purpose.
   if (node.reason?.kind === 'follower-turn') return null
   const { release, forMs } = channel.inService
-  const { faults, observation } = node
-  // A node that has gone back has lacked the release only since that switch.
-  const sinceSwitchMs = observation?.runningMs ?? Infinity
-  const known = faults?.behind && { forMs: Math.min(faults.behind.forMs, sinceSwitchMs) }
+  const known = node.faults?.behind
   // A node that has just learned of the release gets its own time, unless it waits for its operator.
   const needsTime = known ? node.state !== 'held' : isUpgrading(node)
   if (Math.max(known?.forMs ?? 0, needsTime ? 0 : forMs) < graceMs) return null

@@ -34,6 +34,8 @@ test('seeds that once failed pass', { timeout }, async (t) => {
     t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
   // A server that went on catching up although a later release had completed.
   t.is((await play(drawHistory(1278))).violation?.message, undefined, 'seed 1278')
+  // A server that was behind before it left an aborted release, and stayed so.
+  t.is((await play(drawHistory(1360))).violation?.message, undefined, 'seed 1360')
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)

@@ -64,7 +64,7 @@ export class FaultMonitor {
   #compared: Diagnosis['compared'] = null
   #failures = emptyFailureTrail
   #hasAnalysed = false
-  /** When this process learned that each release had completed. */
+  /** When this process learned that each release had completed, or last left it or a later one. */
   readonly #completedMs = new Map<string, number>()
 
   constructor(deps: FaultMonitorDeps) {
@@ -82,8 +82,10 @@ export class FaultMonitor {
         ? authority.trustState.releases.some(({ body }) => body.channel === channel)
         : !versionHealth(state, routed ?? live).isServing
     this.#unservedMs = isUnserved ? (this.#unservedMs ?? clock.steadyMs()) : null
-    if (this.#installed === null || this.#installed.release !== pointer?.release)
+    if (this.#installed === null || this.#installed.release !== pointer?.release) {
+      if (this.#installed?.release !== undefined) this.#leave(this.#installed.release)
       this.#installed = { release: pointer?.release, sinceMs: this.#installed && clock.steadyMs() }
+    }
     this.#servedMs = isUnserved ? null : (this.#servedMs ?? clock.steadyMs())
     this.#failures = followFailures(this.#failures, state, clock.steadyMs())
     this.#sharedRelease =
@@ -224,6 +226,16 @@ export class FaultMonitor {
     if (releases === null) return null
     const [first, second] = releases.map((release) => this.#bodyOf(release))
     return releases[first && second && compareToInstalled(first, second) > 0 ? 0 : 1]
+  }
+
+  /** Up to this switch, the node did not lack the release that it leaves, nor any earlier one. */
+  #leave(release: string): void {
+    const left = this.#bodyOf(release)
+    for (const name of this.#completedMs.keys()) {
+      const body = this.#bodyOf(name)
+      if (body && left && compareToInstalled(body, left) <= 0)
+        this.#completedMs.set(name, this.#deps.clock.steadyMs())
+    }
   }
 
   #behindSinceMs(release: string): number | null {

@@ -179,25 +179,6 @@ test('an outage is over once requests succeed, although their output is still co
   t.alike(['fails', 'works'].map(severityAfter), ['critical', 'warning'])
 })
 
-const textsAfter = (runningMs: number): readonly string[] => {
-  const faults = { behind: { forMs: HOUR } }
-  const node = nodeOn('one', {
-    target: 'two',
-    state: 'waiting',
-    faults,
-    ...seen('works', 0, 0, runningMs)
-  })
-  const channel = { channel: 'stable', ...completed('two'), nodes: [node] } as ChannelFacts
-  return listProblems({ channels: [channel] }).map(({ text }) => text)
-}
-
-test('a node that has gone back is behind only since then', (t) => {
-  t.alike(textsAfter(10 * SECOND), [])
-  t.alike(textsAfter(5 * MINUTE), [
-    'stays on 1.0.0 instead of 2.0.0 for 5 min: its state is waiting'
-  ])
-})
-
 test('a trial is found from what nodes of any version report', (t) => {
   const nodes = [nodeOn('two', trying, 'a'), nodeOn('two', {}, 'b')]
   t.alike(findTrial(nodes, [first, change]), { names: ['KEY'], isReverting: false, nodes: ['a'] })
