@@ -10,6 +10,7 @@ export type OutlookNode = NodeFacts & {
   readonly pace?: NodePace | undefined
   /** The node whose own status is shown. */
   readonly isSelf?: true
+  readonly follower?: true
 }
 
 export interface OutlookFacts {

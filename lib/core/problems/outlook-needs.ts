@@ -102,9 +102,12 @@ function endedBadly(facts: OutlookFacts): Need | null {
 
 function suspension({ view: { obstacle }, release, nodes }: OutlookFacts): Need | null {
   if (obstacle?.kind === 'pause') {
-    // A rollout completes without its followers, whose reason for waiting is their place.
-    const isDone = (node: NodeFacts): boolean =>
-      node.release === release || awaitsOperator(node) || node.reason?.code === 'place'
+    // A rollout completes without its followers, and without nodes whose place it never reaches.
+    const isDone = (node: OutlookNode): boolean =>
+      node.release === release ||
+      node.follower === true ||
+      awaitsOperator(node) ||
+      node.reason?.code === 'place'
     if (obstacle.isLastStep && nodes.every(isDone)) return null
     const remedies = [remedy('to end the pause', { kind: 'resume', release })]
     return { cause: 'paused', text: 'someone has paused its rollout', remedies }

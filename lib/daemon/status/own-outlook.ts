@@ -37,7 +37,11 @@ export function ownOutlook(
     inService: null,
     nodes: others
   }
-  const self: OutlookNode = { ...nodeFacts(status.node, 'this node', report), isSelf: true }
+  const self: OutlookNode = {
+    ...nodeFacts(status.node, 'this node', report),
+    isSelf: true,
+    ...(!status.member && others.length > 0 && { follower: true })
+  }
   const own = problems.map((one) => ({
     ...one,
     node: one.node && { key: self.key, name: self.name }

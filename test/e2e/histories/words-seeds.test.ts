@@ -46,7 +46,9 @@ const datedSeeds = [
   [330, 'a rollback meets an outage long after the first variables were set'],
   [337, 'the only member starts a rollback that it could not run in an outage'],
   [346, 'a node tries a release again just after a boot'],
-  [441, 'a node with a full disk has a finding']
+  [441, 'a node with a full disk has a finding'],
+  [631, 'a follower sees a pause during the last step'],
+  [714, 'the reader has already widened a release to every node']
 ] as const
 
 for (const [seed, situation] of datedSeeds) {

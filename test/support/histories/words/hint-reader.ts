@@ -186,6 +186,7 @@ export class HintReader {
     await team.control(release, fields)
     release.resumes = fields.resume
     release.isAborted ||= action === 'abort'
+    release.isImmediate ||= action === 'widen' && stageOf(hint) === 'all'
     if (action === 'resume') release.isPaused = release.isHalted = false
     const fromMs = network.nowMs
     const others = this.#willing.filter(
