@@ -8,7 +8,6 @@ import { commandPage, dailyPage, overviewPage, wrapHelp, type CommandHelp } from
 import { createHintCompleter } from './command-hints.ts'
 import { Output, type OutputStream, type OutputValue } from './output.ts'
 import { askSecret, askConfirmation, type InputStream } from './prompt.ts'
-import { escapeText } from '../../core/base/format-text.ts'
 import { suggest } from '../../core/base/suggest.ts'
 import { commandsForOthers } from '../../core/base/delegating-error.ts'
 
@@ -124,12 +123,8 @@ export async function runProgram(program: Program, terminal: Terminal): Promise<
       const { name, version } = program
       return finish(out, out.conclude('version', { version }, `${name} ${version}`))
     }
-    const context = createContext(program, invocation, terminal, out)
-    const outcome = (await invocation.command.run(context)) ?? {}
-    if (terminal.signal.aborted) return reportSignal(out, terminal.signal)
-    // Otherwise only the JSON has the message of a success.
-    if (context.dryRun && !outcome.code && outcome.message) out.note(escapeText(outcome.message))
-    return finish(out, outcome)
+    const outcome = await invocation.command.run(createContext(program, invocation, terminal, out))
+    return terminal.signal.aborted ? reportSignal(out, terminal.signal) : finish(out, outcome ?? {})
   } catch (error) {
     if (terminal.signal.aborted) return reportSignal(out, terminal.signal)
     return reportError(out, await withRemedy(error))

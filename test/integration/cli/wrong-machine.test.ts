@@ -119,6 +119,4 @@ test('a home may be a link, unless its target is missing', async (t) => {
   t.is((await runNodeCli(['join', network, '--home', home])).exit, 0)
   const { final } = await runNodeCli(['run', '--home', home, '--dry-run', '--json'])
   t.is(final?.message, `would run the home ${disk}`)
-  const { stderr } = await runNodeCli(['rollback', '--home', home, '--dry-run'])
-  t.is(stderr, 'would ask the daemon to rollback\n', 'a dry run also says so without --json')
 })
