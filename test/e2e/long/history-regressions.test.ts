@@ -87,7 +87,8 @@ test('seeds with inputs that once failed pass', { timeout }, async (t) => {
     ['--wait took a rollout for a first install until its first canary had enrolled', 447],
     ['a node that had just restarted gave up a rollout whose reports it had yet to receive', 451],
     ['a failure hastened a widen, and a node of a skipped stage failed unseen', 563],
-    ["--wait never saw a new epoch's first release complete in an open network", 651]
+    ["--wait never saw a new epoch's first release complete in an open network", 651],
+    ['an excluded node made its second attempt beside the canary', 911]
   ] as const) {
     const { violation } = await playInputs(drawInputHistory(seed))
     t.is(violation?.message, undefined, `seed ${seed}: ${fault}`)

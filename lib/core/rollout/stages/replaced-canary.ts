@@ -35,11 +35,12 @@ function mayHaveBeenReplaced(context: RolloutContext): boolean {
 function hasOtherCanary(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   if (facts.rollout.rules.admitsEveryNode) return false
-  // Its operator has chosen the release, whatever other nodes run.
-  if (canaryEnrolment(run)?.isOutOfTurn === true) return false
+  const ownKey = toHex(input.self.nodeKey)
+  // Its operator has chosen the release, whatever other nodes run. An excluded node has only lost its turn.
+  if (canaryEnrolment(run)?.isOutOfTurn === true && !facts.rollout.excluded.has(ownKey))
+    return false
   const { good, inFlight, retrying, silent } = smallPlanProgress(context, run)
   const { running, bootedMs = -Infinity } = input.node
-  const ownKey = toHex(input.self.nodeKey)
   const runsIt = ({ hex }: Reporter): boolean =>
     hex !== ownKey && facts.hex.startsWith(input.pool.presence.get(hex)?.running ?? '-')
   const isUntried = !hasTried(context, run)
