@@ -146,7 +146,7 @@ function noRelease(subject: Subject): Finding | null {
 }
 
 function risenErrors(subject: Subject): Finding | null {
-  const { release, faults: { app, errors, diagnosis } = {} } = subject.node
+  const { release, faults: { app, errors, diagnosis, processes } = {} } = subject.node
   if (errors === undefined || release === null || errors.requests === 0) return null
   const { count, requests, spanMs, usualPpm } = errors
   const usual = usualPpm === null ? '' : `; usually ${formatShare(usualPpm)}`
@@ -158,8 +158,9 @@ function risenErrors(subject: Subject): Finding | null {
       : `on ${labelOf(subject.channel, release)}`
   const isOver = mayBeOver(subject.node)
   const next = worksAgain(subject.node) ? 'they succeed again' : printedError(subject.node)
-  // An app that is not up may have answered nothing since.
-  const text = `${describeErrors(errors, isOver || app !== undefined)} ${where} (${counts})`
+  // While the app or one of its processes is down, the observation says nothing about requests.
+  const isDown = app !== undefined || processes?.some(({ state }) => state === 'crashing') === true
+  const text = `${describeErrors(errors, isOver || isDown)} ${where} (${counts})`
   const route = describeRoute(diagnosis?.risenRoute ?? null)
   return {
     kind: 'errors',

@@ -48,7 +48,9 @@ const datedSeeds = [
   [346, 'a node tries a release again just after a boot'],
   [441, 'a node with a full disk has a finding'],
   [631, 'a follower sees a pause during the last step'],
-  [714, 'the reader has already widened a release to every node']
+  [714, 'the reader has already widened a release to every node'],
+  [849, 'an outage ends just after an operator has rolled back'],
+  [997, 'an outage has ended for requests, and a worker still crashes']
 ] as const
 
 for (const [seed, situation] of datedSeeds) {

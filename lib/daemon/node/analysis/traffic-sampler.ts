@@ -146,13 +146,15 @@ export class TrafficSampler {
   }
 
   /**
-   * Calls `onDue` when the window ends, and returns a function that cancels that. During a rise in
-   * errors it also reads the counters meanwhile, without any effect on the windows.
+   * Calls `onDue` when the window ends, and returns a function that cancels that. While requests
+   * fail it also reads the counters meanwhile, without any effect on the windows.
    */
   awaitWindow(windowMs: number, onDue: () => void): () => void {
     const check = (): void =>
       void this.#traffic.read().then(({ apps }) => this.#checkRecovery(apps), noop)
-    const length = this.errors.rise === null ? 0 : Math.ceil(windowMs / recoveryCheckMs) - 1
+    // After a switch, requests can fail before the new version has a rise of its own.
+    const isFailing = this.errors.rise !== null || this.riseDetails.failed !== null
+    const length = isFailing ? Math.ceil(windowMs / recoveryCheckMs) - 1 : 0
     const cancels = Array.from({ length }, (_, index) =>
       this.#clock.after((index + 1) * recoveryCheckMs, check)
     )
