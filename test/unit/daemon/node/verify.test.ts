@@ -8,6 +8,7 @@ import type { VerifyPort } from '../../../../lib/core/rollout/analysis/verificat
 import { asHotfix } from '../../../../lib/core/rollout/plan/immediate-plan.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
+import { createControlHandlers } from '../../../../lib/daemon/control/handlers.ts'
 import { buildFleetReport } from '../../../../lib/daemon/status/publish-status.ts'
 import { idOfStatement } from '../../../support/core/statements.ts'
 import { NodeHarness } from '../../../support/daemon/node-harness.ts'
@@ -69,7 +70,8 @@ async function openNode(
     runs,
     publish,
     status,
-    rollBack: async () => await harness.node.rollback(),
+    rollBack: async () =>
+      await createControlHandlers(harness.node, {} as never, {} as never).command('rollback', {}),
     run: async (ms: number) => await advance(harness, ms),
     state: async () => [seqOf(harness.node.runs()), (await status()).analysis?.state],
     async untilRun(count: number) {
@@ -189,7 +191,8 @@ test('an operator can make the rollback of the analysis final', async (t) => {
   await node.publish()
   await node.run(8 * MINUTE)
   t.alike(await node.state(), [1, 'outage'])
-  t.ok((await node.rollBack()).hadGoneBack, 'the result says that no version changes')
+  const { message } = (await node.rollBack()) as { message: string }
+  t.ok(/^the node had already gone back to \w{8}, and stays on it/.test(message), message)
   isDown = false
   await node.restart()
   await node.run(40 * MINUTE)
