@@ -3,10 +3,12 @@
 const dotted = /^v?(\d+(?:\.\d+)+)(.*)$/i
 const dated = /^(20\d\d-\d\d-\d\d)(.*)$/
 /** It begins with a year, as in `2026.1.3` and `20260103.2`, or with a year and a padded month, as in `26.04`. */
-const dottedDate = /^v?(?:20\d\d(?:\d\d){0,2}\.|\d\d\.0[1-9]\b)/i
+const dottedDate = /^v?(?:20\d\d(?:(?:0[1-9]|1[0-2])(?:[0-3]\d)?)?\.|\d\d\.0[1-9]\b)/i
 /** The year and month of a version such as `2026.1.3` or `26.04.1`, whose last number counts its fixes. */
 const calendarSeries = /^v?(20\d\d\.[1-9]\d?|\d\d\.0[1-9])\b(?!\.0\d)/i
 const yearMonthDay = /^v?(20\d\d|\d\d)\.(\d+)(?:\.(\d+))?/i
+/** Only zeros, followed by a commit hash or a date, as in `0.0.0-f3a9c1e`. */
+const unversioned = /^v?0(?:\.0)+[^\d.].*(?:[\da-f]{6}|20\d\d[-.]\d\d?[-.]\d)/i
 /** A build number or a date. Seven digits or more may otherwise be a commit hash. */
 const counted = /^v?(\d{1,6}|20\d\d[01]\d[0-3]\d)()$/i
 /** A pre-release as other conventions write it, such as `1.2rc1` or `1.2.0~beta`. */
@@ -64,23 +66,25 @@ export function areVersions(a: string, b: string): boolean {
  * `^`, or in their year and month. A date, a build number or a commit hash promises no compatibility.
  */
 export function isSameMajorVersion(a: string, b: string): boolean {
-  const mayBeDates = ![a, b].some(isNoDate)
+  const isPadded = [a, b].some((label) => /^v?\d+\.0\d/i.test(label))
+  const mayBeDates = ![a, b].some((label) => isNoDate(label, isPadded))
   const [first, second] = [a, b].map((label) => {
     if (mayBeDates && dottedDate.test(label)) return calendarSeries.exec(label)?.[1] ?? null
     const numbers = numbersOf(dotted.exec(label)?.[1] ?? '')
-    // Only zeros, as in `0.0.0-f3a9c1e`, leave the version to the suffix.
-    const length = numbers.findIndex((number) => number > 0) + 1
-    return length === 0 ? null : numbers.slice(0, length).join('.')
+    const length = numbers.findIndex((number) => number > 0) + 1 || numbers.length
+    return dotted.test(label) && !unversioned.test(label)
+      ? numbers.slice(0, length).join('.')
+      : null
   })
   return first !== null && first === second
 }
 
 /** One label such as `2026.2.0`, `2024.0.1`, `2026.1` or `26.04` shows that a project numbers its versions so. */
-function isNoDate(label: string): boolean {
+function isNoDate(label: string, isPadded: boolean): boolean {
   const [, year, month = '', day] = yearMonthDay.exec(label) ?? []
   if (year === undefined) return false
   if (Number(month) < 1 || Number(month) > 12) return true
-  if (day === undefined) return year.length === 2 || month.length === 1
+  if (day === undefined) return year.length === 2 || month.length === 1 || !isPadded
   return Number(day) < 1 || Number(day) > 31
 }
 
