@@ -83,7 +83,7 @@ export class TestHost {
     this.user = options.user ?? null
     this.#options = options
     this.#config = config
-    t.teardown(async () => await this.stop(), { order: -1 })
+    t.teardown(async () => await this.#finish(), { order: -1 })
   }
 
   get daemon(): TestDaemon {
@@ -107,6 +107,13 @@ export class TestHost {
     await this.#launcher?.stop()
     this.#daemon = null
     this.#launcher = null
+  }
+
+  /** Commands that a closed daemon has queued still run, and must not write while the home is removed. */
+  async #finish(): Promise<void> {
+    const deployer = this.#daemon?.deployer
+    await this.stop()
+    await deployer?.idle()
   }
 }
 
