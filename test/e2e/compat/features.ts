@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type * as PublishApi from '../../../lib/publisher/api/index.ts'
 import type * as UpdaterApi from '../../../lib/library/updater/index.ts'
 import { Observations, type Contract } from '../../support/compat/contract.ts'
-import { load, repository, type Build, type Release } from './builds.ts'
+import { current, load, repository, type Build, type Release } from './builds.ts'
 import type { Archive } from './homes.ts'
 import { observeStoredFiles, observeTraffic } from './observe.ts'
 import { methodsOf } from './surface.ts'
@@ -249,12 +249,14 @@ async function queryFleet(w: Workspace, build: Build, online: string): Promise<v
     await w.until('the dashboard listens', () => jsonLines(output()).length > 0)
     const url = String(at(jsonLines(output()), '0.data.url'))
     const get = async (path: string): Promise<string> => (await fetch(new URL(path, url))).text()
-    await w.until('it lists the node', async () => isComplete(JSON.parse(await get('/api/fleet'))))
-    // Only the node of the data release has a release in service, and it reports separately.
-    await w.until('a release is in service', async () =>
-      (await get('/api/fleet')).includes('"inService":{')
-    )
-    w.seen.add('GET /api/fleet', JSON.parse(await get('/api/fleet')), 'fields')
+    // These need each node's gossip, which can follow its status. Early releases lack them.
+    const lateFields = build === current ? ['"inService":{', '"awaited":"'] : []
+    let fleet = ''
+    await w.until('it lists the node and both rollouts in full', async () => {
+      fleet = await get('/api/fleet')
+      return isComplete(JSON.parse(fleet)) && lateFields.every((field) => fleet.includes(field))
+    })
+    w.seen.add('GET /api/fleet', JSON.parse(fleet), 'fields')
     w.seen.addNames(
       'fleet metrics',
       (await get('/metrics')).match(/(?<=# TYPE )\w+ \w+|\w+(?==")/g) ?? []
