@@ -50,6 +50,10 @@ const { outputFiles } = await build({
   platform: 'node',
   banner: { js: banner },
   plugins: [moduleLocations, requiredPackages({ imported: esmOnly })],
+  // A daemon keeps this text in memory. Names stay, because stack traces show them.
+  minifyWhitespace: true,
+  // Node prints the whole line of an uncaught error.
+  lineLimit: 160,
   // Not linked, because Node would then read the map at every start.
   sourcemap: 'external',
   sourcesContent: false,
@@ -58,7 +62,7 @@ const { outputFiles } = await build({
 
 /**
  * V8 keeps a bundle's text in memory, and one character outside Latin-1 doubles its size there.
- * esbuild escapes such characters in strings, but not in comments and regular expressions.
+ * esbuild escapes such characters in strings, but not in regular expressions.
  */
 function toAscii(code: string): string {
   return code.replaceAll(

@@ -73,12 +73,23 @@ test('the bundles are ASCII, and still recognise other characters', async (t) =>
   t.ok(/typographic|U\+201C/.test(stdout + stderr), stdout + stderr)
 })
 
+test('the bundles have no indentation to keep in memory, and no line that fills a terminal', (t) => {
+  for (const program of ['ota-node', 'ota-publish']) {
+    const lines = fs.readFileSync(distPath(`bin/${program}.bundle.mjs`), 'utf8').split('\n')
+    const indented = lines.filter((line) => line.startsWith('  '))
+    t.ok(indented.length < lines.length / 20, `${program}: ${indented.length} indented lines`)
+    t.is(lines.filter((line) => line.length > 1_000).length, 0, `${program}: long lines`)
+  }
+})
+
 test('the packaged daemon has its bundled thread, which packs a tree as the modules do', async (t) => {
   const installed = await t.tmp()
   addProgram(installed)
   fs.symlinkSync(join(repoRoot, 'node_modules'), join(installed, 'node_modules'))
   const code = fs.readFileSync(join(installed, 'dist/bin/ota-node.bundle.mjs'), 'utf8')
-  const [, file = ''] = /"([./]+bin\/tree-thread\.bundle\.mjs)"/.exec(code) ?? []
+  // A bundle can continue a string on the next line.
+  const joined = code.replaceAll('\\\n', '')
+  const [, file = ''] = /"([./]+bin\/tree-thread\.bundle\.mjs)"/.exec(joined) ?? []
   const folder = await writeTree(join(await t.tmp(), 'tree'), { 'a/b': 'text', c: { link: 'a' } })
   const workerData = { do: 'pack', folder, platform: '', earlier: null }
   const thread = new Worker(join(installed, 'dist/lib/host/workers', file), { workerData })

@@ -27,8 +27,11 @@ function setVersion(tree: string, version: string): void {
   const bundles = ['bin/ota-node.bundle.mjs', 'bin/ota-publish.bundle.mjs']
   for (const name of ['lib/core/base/package-version.js', ...bundles]) {
     const file = join(tree, 'dist', name)
-    const code = fs.readFileSync(file, 'utf8')
-    fs.writeFileSync(file, code.replace(new RegExp(`(?<=\\bVERSION = .)${VERSION}`), version))
+    // A bundle can continue a string on the next line.
+    const code = fs.readFileSync(file, 'utf8').replaceAll('\\\n', '')
+    const constant = new RegExp(`(?<=\\bVERSION\\s*=\\s*.)${VERSION}`)
+    assert.match(code, constant, `${name} has no version to replace`)
+    fs.writeFileSync(file, code.replace(constant, version))
   }
 }
 
