@@ -1,5 +1,5 @@
 /** The package version. A test checks that it matches package.json. */
-export const VERSION = '0.33.0'
+export const VERSION = '0.34.0'
 
 /** Two released builds report version 0.2.0, so text names each by its commit. */
 export const builds020 = { first: '0.2.0+253e776', second: '0.2.0+b684761' } as const
