@@ -21,8 +21,8 @@ export function hashDecisions(): (trace: readonly string[]) => string {
     const result = step.call(this, input)
     const { memory, act, untilMs, live, halted, completed, evidence, about, view } = result.decision
     if (memory !== input.memory) hash.update(json.stringify(rolloutMemoryFormat, memory))
-    // Values without their names, so that fields can be renamed.
-    const parts = [act, untilMs, live, halted, completed, evidence, about, view]
+    // No sentence counts, so that the views can be reworded. Nor do the names of fields.
+    const parts = [act, untilMs, live, halted, completed, evidence, about, view.phase, view.stage]
     hash.update(JSON.stringify(parts, plain).replaceAll(/"\w+":/g, ''))
     return result
   }
