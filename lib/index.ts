@@ -4,6 +4,7 @@ import './host/system/check-addons.ts'
 
 export { EXIT, type Code } from './core/base/error-codes.ts'
 export { isOtaError, OtaError, type Facts } from './core/base/errors.ts'
+export type { BootstrapNodes } from './core/base/option-types.ts'
 export { connect } from './library/subscribe/connect.ts'
 export { subscribe } from './library/subscribe/subscribe.ts'
 export type {
@@ -18,6 +19,8 @@ export type {
   FailureCause,
   FetchOptions,
   Freshness,
+  Incompatibility,
+  Notices,
   OwnStore,
   OwnSwarm,
   PeerInfo,

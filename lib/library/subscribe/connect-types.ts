@@ -1,5 +1,5 @@
 /** Public types of `connect()`. */
-import type { RuntimeAbortSignal } from '../../core/base/compatible-types.ts'
+import type { RuntimeAbortSignal } from '../../core/base/option-types.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import type { VoteChoice } from './subscribe-types.ts'
 

@@ -6,15 +6,15 @@ import { EventStream } from './event-stream.ts'
 import { failureMessage } from './failure-notes.ts'
 import { SubscriptionMetrics } from './metrics/subscription-metrics.ts'
 import type { SubscriptionIo } from './components.ts'
-import type { FullSubscription, SubscribeOptions } from './subscribe-types.ts'
-import { subscribeOptionNames, warnOfUnknownOptions } from './option-names.ts'
+import type { Subscription, SubscribeOptions } from './subscribe-types.ts'
+import { subscribeOptionNames, checkOptionNames } from './option-names.ts'
 
 /** `subscribe` with injected I/O, whose types the public declarations must not import. */
-export function openSubscription(io: SubscriptionIo, options: SubscribeOptions): FullSubscription {
+export function openSubscription(io: SubscriptionIo, options: SubscribeOptions): Subscription {
   const network = toZ32(parseJoin(options.network).network)
   if (options.folder === '') throw new OtaError('USAGE', 'subscribe needs a folder')
   // Programs share one object with `check`, and a subscription waits without limit anyway.
-  warnOfUnknownOptions(options, [...subscribeOptionNames, 'timeoutMs'])
+  checkOptionNames(options, [...subscribeOptionNames, 'timeoutMs'])
   const events = new EventStream()
   const metrics = new SubscriptionMetrics(io, options, events)
   const { node } = metrics

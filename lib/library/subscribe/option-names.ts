@@ -1,4 +1,5 @@
-/** The names of the options of `subscribe`, so that an unknown one gets a warning. */
+/** The names of the options of `subscribe`, so that an unknown one is refused. */
+import { OtaError } from '../../core/base/errors.ts'
 import { isAtLeast } from '../../core/base/parse.ts'
 import type { SubscribeOptions } from './subscribe-types.ts'
 
@@ -32,21 +33,18 @@ const names: Readonly<Record<keyof SubscribeOptions, null>> = {
 
 export const subscribeOptionNames: readonly string[] = Object.keys(names)
 
-/** Only a warning, because earlier versions ignored such options. */
-export function warnOfUnknownOptions(options: object, known: readonly string[]): void {
-  const code = 'UPSWELL_UNKNOWN_OPTION'
+/** Throws `USAGE` for an unknown option, and for an `installer` that is no version. */
+export function checkOptionNames(options: object, known: readonly string[]): void {
   for (const [name, value] of Object.entries(options)) {
-    if (!known.includes(name))
-      process.emitWarning(`Upswell ignores the unknown option "${name}"`, { code })
-    else if (name === 'installer' && value !== undefined && installerVersion(value) === null)
-      process.emitWarning(
-        'Upswell ignores the option "installer", which is not a version such as "2.0.0"',
-        { code }
-      )
+    if (!known.includes(name)) {
+      const hint = `the options are: ${[...new Set(known)].toSorted().join(', ')}`
+      throw new OtaError('USAGE', `unknown option "${name}"`, { hint })
+    }
+    if (name === 'installer' && value !== undefined && !isVersion(value))
+      throw new OtaError('USAGE', 'the option "installer" must be a version such as "2.0.0"')
   }
 }
 
-/** The option `installer`, if it is a version. Before 0.33.0, a program could pass anything. */
-export function installerVersion(installer: unknown): string | null {
-  return typeof installer === 'string' && isAtLeast(installer, '0') ? installer : null
+export function isVersion(value: unknown): value is string {
+  return typeof value === 'string' && isAtLeast(value, '0')
 }

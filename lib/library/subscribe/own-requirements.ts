@@ -11,7 +11,6 @@ import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import { isBare } from '../../host/system/packaged-host.ts'
 import { findIncompatibility, type Host } from './notices.ts'
-import { installerVersion } from './option-names.ts'
 import type { SubscriptionStateFile } from './state-file.ts'
 
 const downloadedMax = 8
@@ -22,7 +21,7 @@ export function hostFacts(platform: string, installer: string | undefined): Host
     : [process.platform]
   // Bare may claim a version of Node.
   const node = isBare() ? undefined : process.versions.node
-  return { platform: os, arch, node, daemon: VERSION, installer: installerVersion(installer) ?? '' }
+  return { platform: os, arch, node, daemon: VERSION, installer: installer ?? '' }
 }
 
 /** The texts are published, so they say nothing about this machine. */

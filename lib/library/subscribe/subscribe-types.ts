@@ -1,10 +1,5 @@
 /** Public types of `subscribe()`. */
-import type {
-  AddedMembers,
-  BootstrapNodes,
-  RuntimeAbortSignal,
-  Unnamed
-} from '../../core/base/compatible-types.ts'
+import type { BootstrapNodes, RuntimeAbortSignal } from '../../core/base/option-types.ts'
 import type { ParamValue } from '../../core/records/ota-json/types.ts'
 import type { EraPhase } from '../../core/rollout/eras/state-machine.ts'
 
@@ -23,22 +18,22 @@ export interface ReleaseInfo {
 }
 
 /** A requirement of a release that this installation does not meet. */
-export type Incompatibility = Unnamed<{
+export type Incompatibility = {
   readonly release: ReleaseInfo
   /** The key of `requires` in the release's `ota.json`. `daemon` is the version of Upswell. */
   readonly requirement: 'installer' | 'daemon' | 'node' | 'os' | 'arch'
   readonly needs: string
   /** Empty if the launcher states no version. */
   readonly has: string
-}>
+}
 
 /** What a program may want to tell its user. Upswell does not act on it. */
-export type Notices = Unnamed<{
+export type Notices = {
   /** The running version is below a floor, or the update is a hotfix or a rollback. */
   readonly required?: 'floor' | 'hotfix' | 'rollback'
   /** The newest release cannot run here. */
   readonly incompatible?: Incompatibility
-}>
+}
 
 /** A release met its signature threshold. Wait for `turn` before installing it. */
 interface ReleaseEvent {
@@ -209,23 +204,8 @@ export interface FetchOptions {
   readonly reuse?: readonly string[]
 }
 
-/** Every new member of `Subscription` belongs here, so that existing test doubles still compile. */
-interface AddedToSubscription {
-  /**
-   * Records a reading of `errors` or of a plan's metric for the running release. If a metric is worse
-   * after an upgrade, `halted` asks the app to go back. Throws `USAGE` for an invalid name.
-   */
-  metric(name: string, value: number): void
-  /** Whether an update is required, or cannot run here, as of the last decision. */
-  notices(): Notices
-}
-
-/** What an implementation must have, unlike a test double. */
-export type FullSubscription = AddedToSubscription & Subscription
-
 /** A subscription to one network. Iterate it to receive events. */
-export interface Subscription
-  extends AsyncIterable<SubscriptionEvent>, AddedMembers<AddedToSubscription> {
+export interface Subscription extends AsyncIterable<SubscriptionEvent> {
   /** The network id, z32. */
   readonly network: string
   /**
@@ -281,6 +261,13 @@ export interface Subscription
    * rollout. The signers can read `message` if failures are shared; see `shareFailures`.
    */
   failed(release: string, cause: FailureCause, message?: unknown): void
+  /**
+   * Records a reading of `errors` or of a plan's metric for the running release. If a metric is worse
+   * after an upgrade, `halted` asks the app to go back. Throws `USAGE` for an invalid name.
+   */
+  metric(name: string, value: number): void
+  /** Whether an update is required, or cannot run here, as of the last decision. */
+  notices(): Notices
   /**
    * Disconnects until `resume`, for example while a device sleeps. With the `swarm` option, only
    * leaves the topic and keeps the app's connections open.

@@ -1,5 +1,6 @@
 /** The public API of `upswell/updater`. */
 export { isOtaError, OtaError } from '../../core/base/errors.ts'
+export type { BootstrapNodes } from '../../core/base/option-types.ts'
 export { check, openUpdater } from './open.ts'
 export { userFolder } from './user-folder.ts'
 export type {

@@ -1,6 +1,6 @@
 import { OtaError } from '../../core/base/errors.ts'
 import { isBare, isPlainNode } from '../../host/system/packaged-host.ts'
-import { subscribeOptionNames, warnOfUnknownOptions } from '../subscribe/option-names.ts'
+import { subscribeOptionNames, checkOptionNames } from '../subscribe/option-names.ts'
 import type { UpdateOptions, UpdaterOptions } from './types.ts'
 
 const optionTypes = {
@@ -30,7 +30,7 @@ export function checkOptions(options: UpdaterOptions | undefined): void {
     if (!options?.[name]) throw new OtaError('USAGE', `the option "${name}" is required`)
   }
   const values: Readonly<Record<string, unknown>> = { ...options }
-  warnOfUnknownOptions(values, optionNames)
+  checkOptionNames(values, optionNames)
   for (const [name, type] of Object.entries(optionTypes)) {
     const found = typeof values[name]
     if (found !== 'undefined' && found !== type) {
@@ -50,7 +50,7 @@ export function staysOnline({ background = true }: UpdaterOptions): boolean {
 }
 
 export function checkUpdateOptions(options: UpdateOptions): void {
-  warnOfUnknownOptions(options, ['timeoutMs', 'downloadMs'])
+  checkOptionNames(options, ['timeoutMs', 'downloadMs'])
   checkDurations({ ...options })
 }
 

@@ -23,7 +23,7 @@ import {
 import { EventStream } from '../subscribe/event-stream.ts'
 import { failureMessage } from '../subscribe/failure-notes.ts'
 import { findObstacle, isWithdrawn } from '../subscribe/lost-turn.ts'
-import { installerVersion } from '../subscribe/option-names.ts'
+import { isVersion } from '../subscribe/option-names.ts'
 import { restoreReceipts } from '../subscribe/report-receipts.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import { SubscriptionNode, type Reconciled } from '../subscribe/subscription-node.ts'
@@ -353,8 +353,8 @@ export class Session extends Resource implements OnlineSession {
 
 /** The installer has the version that it bundles, unless the launcher says otherwise. */
 function installerOf({ installer, version }: CheckOptions): Pick<CheckOptions, 'installer'> {
-  const stated = installerVersion(installer) ?? installerVersion(version?.replace(/^v/i, ''))
-  return stated === null ? {} : { installer: stated }
+  const stated = installer ?? version?.replace(/^v/i, '')
+  return isVersion(stated) ? { installer: stated } : {}
 }
 
 /** Returns a failure if the app or the release's own command rejects it. Throws as `fetch`. */

@@ -1,5 +1,4 @@
 /** Public types of `upswell/updater`. */
-import type { AddedMembers } from '../../core/base/compatible-types.ts'
 import type {
   FailureCause,
   Notices,
@@ -75,14 +74,7 @@ export interface NoticeEvent extends Notices {
   readonly tag: 'notice'
 }
 
-interface AddedToUpdater {
-  /** Whether an update is required, or cannot run here, as of the last check. Works offline. */
-  notices(): Notices
-  /** Adds a listener for changes of `notices()`. Returns a function that removes it. */
-  onNotice(listener: (event: NoticeEvent) => void): () => void
-}
-
-export interface Updater extends AddedMembers<AddedToUpdater> {
+export interface Updater {
   /** The version this process should run. Only `apply` changes it. */
   readonly current: Version
   /** The version that a restart or `apply` would switch to, or null. */
@@ -112,6 +104,10 @@ export interface Updater extends AddedMembers<AddedToUpdater> {
     tag: T,
     listener: (event: Extract<UpdaterEvent, { readonly tag: T }>) => void
   ): () => void
+  /** Whether an update is required, or cannot run here, as of the last check. Works offline. */
+  notices(): Notices
+  /** Adds a listener for changes of `notices()`. Returns a function that removes it. */
+  onNotice(listener: (event: NoticeEvent) => void): () => void
   /** Leaves the network and releases the version's folder. Idempotent. */
   close(): Promise<void>
 }

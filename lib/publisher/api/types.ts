@@ -1,5 +1,5 @@
 /** The types of `upswell/publish`. Ids are z-base-32 text. */
-import type { BootstrapNodes, RuntimeAbortSignal } from '../../core/base/compatible-types.ts'
+import type { BootstrapNodes, RuntimeAbortSignal } from '../../core/base/option-types.ts'
 
 export interface PublisherOptions {
   /** A home prepared with `ota-publish init` or `join`. Default: that of `ota-publish`. */

@@ -7,7 +7,7 @@ import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { openSubscription } from '../../../lib/library/subscribe/open-subscription.ts'
 import type {
   SubscribeOptions,
-  FullSubscription,
+  Subscription,
   SubscriptionEvent
 } from '../../../lib/library/subscribe/subscribe-types.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
@@ -24,7 +24,7 @@ export class SimulatedSubscriber implements Machine {
   readonly isOnline = true
   readonly isFull = false
   readonly events: SubscriptionEvent[] = []
-  subscription!: FullSubscription
+  subscription!: Subscription
 
   static async create(options: Partial<SubscribeOptions> = {}): Promise<SimulatedSubscriber> {
     const program = new SimulatedSubscriber()

@@ -135,10 +135,9 @@ test('a folder that cannot be written keeps no version from starting', socketTim
   const installed = await launch({ folder }, rest, before)
   t.is(installed.out, '1.0.0\noffline', 'a trial that cannot be recorded does not begin')
   t.ok(installed.err.includes('updates are not possible'), installed.err)
-  const options = { folder: join(folder, 'new'), bundled, version: '0.1.0', chanel: 'beta' }
+  const options = { folder: join(folder, 'new'), bundled, version: '0.1.0' }
   const fresh = await launch(options, rest, before)
   t.is(fresh.out, '0.1.0\noffline')
-  t.ok(fresh.err.includes('unknown option "chanel"'))
   chmodSync(folder, 0o755)
 })
 

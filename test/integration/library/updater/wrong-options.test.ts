@@ -1,0 +1,19 @@
+import { readdirSync } from 'node:fs'
+import test from 'brittle'
+import { subscribe } from '../../../../lib/index.ts'
+import { check, openUpdater } from '../../../../lib/library/updater/index.ts'
+import { offlineOptions } from '../../../support/library/installed-folder.ts'
+
+test('an unknown option, or an `installer` that is no version, is refused', async (t) => {
+  const folder = await t.tmp()
+  for (const [wrong, message] of [
+    [{ chanel: 'beta' }, /unknown option "chanel"/],
+    [{ installer: 'deb' }, /"installer" must be a version/]
+  ] as const) {
+    const options = { ...offlineOptions, folder, ...wrong }
+    t.exception(() => subscribe(options), message)
+    await t.exception(openUpdater(options), message)
+    await t.exception(check(options), message)
+  }
+  t.alike(readdirSync(folder), [])
+})
