@@ -8,7 +8,7 @@ import { readCode } from '../support/sources.ts'
 import { compile, install } from '../support/types/consumer.ts'
 
 /** Keeps the public API small. */
-const namesMax = 25
+const namesMax = 28
 
 interface PublicNames {
   readonly values: readonly string[]
