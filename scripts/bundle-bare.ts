@@ -2,6 +2,7 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import type { Plugin } from 'esbuild'
+import { packageOf, smallPackages } from './bundle-packages.ts'
 import { buildWithLicences, type Bundle } from './licences.ts'
 
 const dist = join(import.meta.dirname, '..')
@@ -17,8 +18,8 @@ const adapters: Readonly<Record<string, string>> = {
   'node:tls': 'unsupported.js',
   'node:zlib': 'zlib.js'
 }
-/** These have no CommonJS form. Other packages stay outside. */
-const included = ['brotli-dec-wasm', 'p-limit', 'yocto-queue']
+/** The last three have no CommonJS form. Other packages stay outside. */
+const included = [...smallPackages, 'brotli-dec-wasm', 'p-limit', 'yocto-queue']
 const barePackages = createRequire(import.meta.url)('bare-node-runtime/imports') as Readonly<
   Record<string, { readonly bare: string }>
 >
@@ -42,7 +43,7 @@ const bareModules: Plugin = {
       path: join(dist, '../node_modules', path)
     }))
     bundler.onResolve({ filter: /^[^./]/ }, ({ path }) =>
-      included.includes(path) ? null : { path, external: true }
+      included.includes(packageOf(path)) ? null : { path, external: true }
     )
   }
 }

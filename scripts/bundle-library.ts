@@ -4,14 +4,23 @@
  */
 import { dirname, join, relative } from 'node:path'
 import type { Plugin } from 'esbuild'
-import { requiredPackages } from './bundle-packages.ts'
+import { requiredPackages, smallPackages } from './bundle-packages.ts'
 import { buildWithLicences, type Bundle } from './licences.ts'
 
 const lib = join(import.meta.dirname, '../lib')
 const networkBundle = join(lib, 'library/network.bundle.js')
 
 /** Small packages in plain JavaScript. The others stay outside, and an app shares them with Upswell. */
-const included = new Set(['b4a', 'croner', 'ipaddr.js', 'p-limit', 'valibot', 'yocto-queue', 'z32'])
+const included = new Set([
+  ...smallPackages,
+  'b4a',
+  'croner',
+  'ipaddr.js',
+  'p-limit',
+  'valibot',
+  'yocto-queue',
+  'z32'
+])
 
 const updaterBundle = join(lib, 'library/updater/bundle.js')
 

@@ -7,7 +7,8 @@ import { dirname, join, relative } from 'node:path'
 import { build, type Plugin } from 'esbuild'
 import { bundleForBare } from './bundle-bare.ts'
 import { bundleForNode } from './bundle-library.ts'
-import { requiredPackages } from './bundle-packages.ts'
+import { alias, requiredPackages, smallPackages } from './bundle-packages.ts'
+import { licenceComment } from './licences.ts'
 
 const dist = join(import.meta.dirname, '..')
 const outdir = join(dist, 'bin')
@@ -48,8 +49,12 @@ const { outputFiles } = await build({
   bundle: true,
   format: 'esm',
   platform: 'node',
-  banner: { js: banner },
-  plugins: [moduleLocations, requiredPackages({ imported: esmOnly })],
+  alias,
+  banner: { js: licenceComment(smallPackages) + banner },
+  plugins: [
+    moduleLocations,
+    requiredPackages({ included: new Set(smallPackages), imported: esmOnly })
+  ],
   // A daemon keeps this text in memory. Names stay, because stack traces show them.
   minifyWhitespace: true,
   // Node prints the whole line of an uncaught error.

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build, type BuildOptions } from 'esbuild'
+import { alias } from './bundle-packages.ts'
 
 const root = join(import.meta.dirname, '..', '..')
 
@@ -13,6 +14,7 @@ export interface Bundle {
 export async function buildWithLicences(options: BuildOptions): Promise<readonly Bundle[]> {
   const { outputFiles, metafile } = await build({
     ...options,
+    alias,
     absWorkingDir: join(root, 'dist'),
     bundle: true,
     platform: 'node',
@@ -22,9 +24,13 @@ export async function buildWithLicences(options: BuildOptions): Promise<readonly
   const packages = Object.keys(metafile.inputs).flatMap(
     (path) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? []
   )
-  const notices = [...new Set(packages)].toSorted().flatMap(noticesOf)
-  const banner = notices.length === 0 ? '' : `/*!\n${notices.join('\n\n')}\n*/\n`
+  const banner = licenceComment(packages)
   return outputFiles.map(({ path, text }) => ({ path, text: banner + text }))
+}
+
+export function licenceComment(packages: readonly string[]): string {
+  const notices = [...new Set(packages)].toSorted().flatMap(noticesOf)
+  return notices.length === 0 ? '' : `/*!\n${notices.join('\n\n')}\n*/\n`
 }
 
 function noticesOf(name: string): readonly string[] {
