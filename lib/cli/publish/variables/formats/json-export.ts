@@ -1,13 +1,10 @@
 /** Reads an object of names and values, or a list of `{ name, value }`. */
+import { parseTree, stripComments, type Node, type ParseError } from 'jsonc-parser'
 import type { LineError } from '../../../../host/config/env-file.ts'
 import { refusal, type Imported, type ImportedVariable } from './imported.ts'
 
-const string = String.raw`"(?:[^"\\]|\\.)*"`
-const comments = new RegExp(String.raw`${string}|//[^\n]*|/\*[^]*?\*/`, 'g')
-const numbersAndLastCommas = new RegExp(String.raw`${string}|-?\d[\d.eE+-]*|,(?=\s*[}\]])`, 'g')
-
 export function isJson(text: string): boolean {
-  return /^\s*(?:\{|\[\s*[{\]])/.test(withoutComments(text.slice(0, 4_096)))
+  return /^\s*(?:\{|\[\s*[{\]])/.test(stripComments(text.slice(0, 4_096)))
 }
 
 export function readJsonExport(text: string): Imported {
@@ -31,21 +28,16 @@ export function readJsonExport(text: string): Imported {
   return { variables, warnings }
 }
 
-function withoutComments(text: string): string {
-  return text.replaceAll(comments, (token) => (token.startsWith('"') ? token : ' '))
-}
-
-/** Numbers keep their digits. Null for a syntax error, whose message would quote the text. */
+/** Numbers keep their digits. Null for a syntax error. */
 function parse(text: string): unknown {
-  const strict = withoutComments(text).replaceAll(numbersAndLastCommas, (token) => {
-    if (token === ',') return ''
-    return token.startsWith('"') ? token : `"${token}"`
-  })
-  try {
-    return JSON.parse(strict)
-  } catch {
-    return null
+  const errors: ParseError[] = []
+  const root = parseTree(text, errors, { allowTrailingComma: true })
+  const valueOf = ({ type, offset, length, value, children = [] }: Node): unknown => {
+    if (type === 'object') return Object.fromEntries(children.map(valueOf) as [string, unknown][])
+    if (type === 'array' || type === 'property') return children.map(valueOf)
+    return type === 'number' ? text.slice(offset, offset + length) : value
   }
+  return root === undefined || errors.length > 0 ? null : valueOf(root)
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
