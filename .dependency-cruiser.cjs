@@ -163,16 +163,16 @@ module.exports = {
         dependencyTypesNot: ['core']
       }
     ),
-    // The jail mounts no package except koffi.
+    // The jail mounts only these packages.
     forbid(
-      'jail-scripts-load-no-packages',
+      'jail-scripts-load-only-mounted-packages',
       {
         path: [
           'dist/lib/host/deploy/shadow/jail-main.js',
           'dist/lib/host/sandbox/egress/probe-main.js'
         ]
       },
-      { path: '^node_modules/', pathNot: '^node_modules/koffi/', reachable: true }
+      { path: '^node_modules/', pathNot: '^node_modules/(koffi|dns-packet)/', reachable: true }
     ),
     forbid(
       'page-runs-in-a-browser',

@@ -3,12 +3,12 @@ import { execFileSync } from 'node:child_process'
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
 import { noop } from '../../../lib/core/base/noop.ts'
-import { encodeDnsAnswer, parseDnsQuestion } from '../../../lib/host/sandbox/egress/dns.ts'
+import { encodeDnsAnswer, parseDnsQuery } from '../../../lib/host/sandbox/egress/dns.ts'
 
 const resolver = createSocket('udp4').bind(53)
 resolver.on('message', (query, { port, address }) => {
-  const question = parseDnsQuestion(query)
-  if (question) resolver.send(encodeDnsAnswer(query, question, [192, 0, 2, 2]), port, address)
+  const question = parseDnsQuery(query)
+  if (question) resolver.send(encodeDnsAnswer(question, '192.0.2.2'), port, address)
 })
 createServer((socket) => socket.on('error', noop).end(`${socket.remoteAddress}`)).listen(
   7004,

@@ -2,7 +2,7 @@ import { closeSync, read } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { readProc } from '../../system/proc.ts'
 import { sanitizeHostName, seenMax, formatDestination, type Destination } from './destination.ts'
-import { parseDnsQuestion } from './dns.ts'
+import { parseDnsQuery } from './dns.ts'
 import { readPacket, type Packet } from './packet.ts'
 import { RecordingResolver, resolverAddress } from './resolver.ts'
 import type { ListeningSocket } from './unix-sockets.ts'
@@ -151,7 +151,7 @@ export class EgressMonitor {
     if (protocol === tcp) return this.#record({ proto: 'tcp', host, port })
     if (protocol !== udp) return this.#record({ proto: 'ip', host, port: protocol })
     this.#record({ proto: 'udp', host, port })
-    const question = port === dnsPort ? parseDnsQuestion(payload) : null
+    const question = port === dnsPort ? parseDnsQuery(payload) : null
     if (question !== null) this.#record({ proto: 'dns', host: question.name, port: 0 })
   }
 

@@ -1,6 +1,6 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { createServer, type Server } from 'node:net'
-import { encodeDnsAnswer, parseDnsQuestion, typeA } from './dns.ts'
+import { encodeDnsAnswer, parseDnsQuery } from './dns.ts'
 
 /** The name server address inside a monitored jail. */
 export const resolverAddress = '10.255.255.1'
@@ -17,7 +17,7 @@ const namesMax = 4_096
 /** A fake DNS server that resolves every name and reports each query. */
 export class RecordingResolver {
   readonly #onName: (name: string) => void
-  readonly #numbers = new Map<string, number>()
+  readonly #addresses = new Map<string, string>()
   readonly #names = new Map<string, string>()
   readonly #socket: Socket
   readonly #server: Server
@@ -60,22 +60,21 @@ export class RecordingResolver {
     this.#server.close()
   }
 
-  #answer(query: Uint8Array): Uint8Array | null {
-    const question = parseDnsQuestion(query)
-    if (question === null) return null
-    this.#onName(question.name)
-    const number = question.type === typeA ? this.#numberOf(question.name) : null
-    const bytes = number === null ? null : [24, 16, 8, 0].map((shift) => (number >>> shift) & 0xff)
-    return encodeDnsAnswer(query, question, bytes)
+  #answer(bytes: Uint8Array): Uint8Array | null {
+    const query = parseDnsQuery(bytes)
+    if (query === null) return null
+    this.#onName(query.name)
+    return encodeDnsAnswer(query, query.question.type === 'A' ? this.#addressOf(query.name) : null)
   }
 
-  #numberOf(name: string): number | null {
-    const known = this.#numbers.get(name)
+  #addressOf(name: string): string | null {
+    const known = this.#addresses.get(name)
     if (known !== undefined) return known
-    if (this.#numbers.size >= namesMax) return null
-    const number = firstAddress + 1 + this.#numbers.size
-    this.#numbers.set(name, number)
-    this.#names.set([24, 16, 8, 0].map((shift) => (number >>> shift) & 0xff).join('.'), name)
-    return number
+    if (this.#addresses.size >= namesMax) return null
+    const number = firstAddress + 1 + this.#addresses.size
+    const address = [24, 16, 8, 0].map((shift) => (number >>> shift) & 0xff).join('.')
+    this.#addresses.set(name, address)
+    this.#names.set(address, name)
+    return address
   }
 }

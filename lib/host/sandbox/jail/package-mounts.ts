@@ -1,5 +1,6 @@
 /** Makes this package's own scripts available inside a jail. */
 import * as fs from 'node:fs/promises'
+import { createRequire } from 'node:module'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Mount } from './job.ts'
@@ -15,12 +16,16 @@ export function pathInJail(script: URL): string {
   return join(packageMountPoint, 'lib', relative(libFolder, fileURLToPath(script)))
 }
 
-/** Mounts `lib`, an ES module manifest written to `scratch`, and `koffi` if installed. */
+/** Mounts `lib`, an ES module manifest written to `scratch`, and the packages that it needs. */
 export async function packageMounts(scratch: string): Promise<readonly Mount[]> {
   const manifest = join(scratch, 'package.json')
   await fs.writeFile(manifest, '{"type":"module"}\n')
   await fs.chmod(manifest, 0o644)
+  const dns = createRequire(import.meta.url).resolve('dns-packet')
+  const ipCodec = createRequire(dns).resolve('@leichtgewicht/ip-codec')
   const mounts = [
+    { path: dirname(dns), at: `${packageMountPoint}/node_modules/dns-packet` },
+    { path: dirname(ipCodec), at: `${packageMountPoint}/node_modules/@leichtgewicht/ip-codec` },
     { path: libFolder, at: `${packageMountPoint}/lib` },
     { path: manifest, at: `${packageMountPoint}/package.json` }
   ]

@@ -4,7 +4,7 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { formatDestination } from '../../../../lib/host/sandbox/egress/destination.ts'
-import { encodeDnsAnswer, parseDnsQuestion } from '../../../../lib/host/sandbox/egress/dns.ts'
+import { encodeDnsAnswer, parseDnsQuery } from '../../../../lib/host/sandbox/egress/dns.ts'
 import { destinationMatcher } from '../../../../lib/host/sandbox/egress/declared-destinations.ts'
 import { countUnroutedPackets, loadSyscalls } from '../../../../lib/host/sandbox/egress/monitor.ts'
 import { readPacket } from '../../../../lib/host/sandbox/egress/packet.ts'
@@ -227,15 +227,15 @@ test('packets are parsed, and malformed ones yield null', (t) => {
 test('DNS queries are parsed and answered, and malformed ones rejected', (t) => {
   const name = [4, ...Buffer.from('Ab\n2'), 3, ...Buffer.from('org'), 0]
   const query = Uint8Array.from([1, 2, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, ...name, 0, 1, 0, 1])
-  const question = parseDnsQuestion(query)
+  const question = parseDnsQuery(query)
   t.is(question?.name, 'ab?2.org', 'lower case, and no control characters')
-  t.is(question?.type, 1)
+  t.is(question?.question.type, 'A')
   if (question === null) return
-  const answer = encodeDnsAnswer(query, question, [198, 18, 0, 1])
+  const answer = encodeDnsAnswer(question, '198.18.0.1')
   t.alike([...answer.subarray(-4)], [198, 18, 0, 1])
-  t.is(parseDnsQuestion(answer), null, 'a response is not a query')
+  t.is(parseDnsQuery(answer), null, 'a response is not a query')
   for (let length = 0; length < query.length; length++) {
-    t.is(parseDnsQuestion(query.subarray(0, length)), null)
+    t.is(parseDnsQuery(query.subarray(0, length)), null)
   }
 })
 

@@ -15,7 +15,7 @@ import {
 } from '../../../../lib/core/base/container-addresses.ts'
 import { DirectDialDht } from '../../../../lib/net/gossip/discovery/dht-node.ts'
 import { NetworkNamespace } from '../../../../lib/host/launcher/network-namespace.ts'
-import { encodeDnsAnswer, parseDnsQuestion } from '../../../../lib/host/sandbox/egress/dns.ts'
+import { encodeDnsAnswer, parseDnsQuery } from '../../../../lib/host/sandbox/egress/dns.ts'
 import { listPids, readProc } from '../../../../lib/host/system/proc.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'
 import type { LauncherRig } from '../../../support/host/launcher-rig.ts'
@@ -121,8 +121,8 @@ test(
     const resolver = createSocket('udp4').bind(53, '127.0.0.53')
     t.teardown(() => void resolver.close())
     resolver.on('message', (query, { port, address }) => {
-      const question = parseDnsQuestion(query)
-      if (question) resolver.send(encodeDnsAnswer(query, question, [192, 0, 2, 7]), port, address)
+      const question = parseDnsQuery(query)
+      if (question) resolver.send(encodeDnsAnswer(question, '192.0.2.7'), port, address)
     })
     for (const host of ['127.0.0.1', '192.0.2.7']) {
       const database = createServer((_, response) => response.end(host)).listen(5432, host)
