@@ -1,13 +1,10 @@
 /** Ends the runs of a scheduled process, or the release command, on request. */
-import { join } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import type { Log } from '../../core/base/ports.ts'
 import { describeNoRun, releaseCommandName } from '../../core/records/ota-json/process-names.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import { isAlive, type ProcessMonitor } from '../../host/deploy/supervisor/process-monitor.ts'
-import { listPidFiles } from '../../host/launcher/pid-files.ts'
-import { stopCommand } from '../../host/launcher/process-group.ts'
 
 /** Carries out `stop-run`. The release command also goes by its key in `ota.json`, unless a process has that name. */
 export async function stopNamed(
@@ -25,11 +22,11 @@ export async function stopNamed(
 
 /** Resolves with a message once they have ended, with their background tasks. Throws `NOTHING_TO_DO`. */
 export async function stopRuns(
-  { home, log }: { readonly home: string; readonly log: Log },
+  { log }: { readonly log: Log },
   monitor: Pick<ProcessMonitor, 'view' | 'stopRuns' | 'untilGone'>,
   name: string
 ): Promise<string> {
-  const isAccepted = await monitor.stopRuns(name)
+  await monitor.stopRuns(name)
   const runs = monitor.view.instances.filter(
     (one) => one.name === name && one.dueMs !== null && isAlive(one)
   )
@@ -39,11 +36,6 @@ export async function stopRuns(
     })
   }
   log('stop-run-requested', { process: name })
-  // An upgrade of the package leaves the old launcher running, which lacks the request.
-  for (const { pid, stop } of isAccepted ? [] : listPidFiles(join(home, 'run', 'pids'))) {
-    if (pid !== null && stop !== null && runs.some((run) => run.pid === pid))
-      await stopCommand(pid, { ...stop, target: 'process' })
-  }
   if (await monitor.untilGone(({ id }) => runs.some((run) => run.id === id)))
     return `stopped ${pluralize(runs.length, 'run')} of "${name}"`
   throw new OtaError('HELD', `the daemon is stopping, and "${name}" has not ended yet`)

@@ -5,10 +5,10 @@ import { missingPermissions, type Isolation } from '../../core/records/image/iso
 import type { LaunchConfig } from '../launcher/types.ts'
 import type { ContainerObstacle } from './check.ts'
 
-type LaunchFile = Pick<LaunchConfig, 'allowContainer'> & { readonly containers?: boolean }
+type LaunchFile = Pick<LaunchConfig, 'allowContainer'>
 
 /** Null if it is missing or incomplete. Only the launcher writes it. */
-export function readLaunchFile(home: string): LaunchFile | null {
+function readLaunchFile(home: string): LaunchFile | null {
   try {
     return JSON.parse(readFileSync(join(home, 'run', 'launch.json'), 'utf8')) as LaunchFile
   } catch {

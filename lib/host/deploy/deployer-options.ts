@@ -7,7 +7,7 @@ import type { ChannelVariables } from './spec/channel-variables.ts'
 
 export interface DeployerOptions extends Omit<
   FileExecutorOptions,
-  'renews' | 'log' | 'failures' | 'variablesOf'
+  'isLauncherUnfit' | 'log' | 'failures' | 'variablesOf'
 > {
   /** Absolute path. */
   readonly home: string

@@ -19,6 +19,7 @@ import type { Reason } from '../../core/cutover/failure-reasons.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import type { JournalDraft } from '../../core/records/journal-line.ts'
 import type { PartFault } from '../../core/records/node-faults.ts'
+import { launcherAge, oldLauncherWarning, type LauncherAge } from '../launcher/launcher-age.ts'
 import { LauncherClient } from '../launcher/launcher-client.ts'
 import type { LauncherEvent, LauncherView } from '../launcher/types.ts'
 import type { VerifiedTree } from '../workers/tree-messages.ts'
@@ -90,10 +91,7 @@ export class Deployer extends Resource {
   #journal: JournalFile | null = null
   #run: RunFile | null = null
   #client: LauncherClient | null = null
-  #renews = false
-  #isLauncherOld = false
-  #runsProcesses = false
-  #knowsStopSettings = false
+  #launcherAge: LauncherAge = 'current'
   #processes: ProcessExecutor | null = null
   #jobs: BackgroundJobs | null = null
   /** As of the last step. */
@@ -116,14 +114,11 @@ export class Deployer extends Resource {
     const failures = new FailureStore(clock, disk, options.home, () => this.#state?.pointer ?? null)
     this.failures = failures
     this.mask = new OutputMask({ clock, disk, home: options.home })
-    const launcher = { renews: () => this.#renews, isLauncherOld: () => this.#isLauncherOld }
     const variablesOf = (release: string) => options.variables?.for(release, this.#state) ?? []
     const findMissingDisk = async (release: string) => await this.persistDisk.faultOf(release)
     const own = {
-      ...launcher,
+      isLauncherUnfit: () => this.#launcherAge === 'unfit',
       findMissingDisk,
-      runsProcesses: () => this.#runsProcesses,
-      knowsStopSettings: () => this.#knowsStopSettings,
       hooks: () => this.hooks,
       log,
       failures,
@@ -197,7 +192,8 @@ export class Deployer extends Resource {
   }
 
   warningsOf(release: string): readonly string[] {
-    return this.#processes?.listeners.warningsOf(release) ?? []
+    const ofPorts = this.#processes?.listeners.warningsOf(release) ?? []
+    return this.#launcherAge === 'current' ? ofPorts : [oldLauncherWarning, ...ofPorts]
   }
 
   /** Sets the single listener and replays earlier events. */
@@ -352,7 +348,7 @@ export class Deployer extends Resource {
     if (!isRunning) await applyOwnership(path, user, this.#log, runnerFolders)
     const temporary = this.own(new TemporaryFiles(this.#clock, this.home.appTemp))
     if (!isRunning && releasesOfCommands(this.home).length === 0) await temporary.cleanUnused()
-    this.#readFeatures(view)
+    this.#launcherAge = launcherAge(view)
     const processes = new ProcessExecutor({
       ...this.#parts(),
       client,
@@ -388,7 +384,7 @@ export class Deployer extends Resource {
     this.#earlyEvents = null
     for (const event of early) this.#onLauncherEvent(event)
     this.#hostFaults.checkSettings()
-    if (!this.#isLauncherOld) this.#hostFaults.onCurrentLauncher()
+    if (this.#launcherAge !== 'unfit') this.#hostFaults.onCurrentLauncher()
     this.furtherProcesses.watch()
   }
 
@@ -401,14 +397,6 @@ export class Deployer extends Resource {
     this.#recovered = recovery.step
     this.own(this.#hostFaults).watch()
     this.own(this.persistDisk).open()
-  }
-
-  /** An older launcher lacks some of these. */
-  #readFeatures(view: LauncherView): void {
-    this.#renews = view.renews === true
-    this.#isLauncherOld = view.anyEnvironment !== true
-    this.#runsProcesses = view.runsProcesses === true
-    this.#knowsStopSettings = view.stopSettings === true
   }
 
   /** What the deployer's components share. */

@@ -1,12 +1,11 @@
 import { connect, type Socket } from 'node:net'
 import { inBackground } from '../../core/base/resource.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
-import { launcherLineBytesMax, socketLineBytesMax } from '../../core/base/limits.ts'
+import { launcherLineBytesMax } from '../../core/base/limits.ts'
 import type { SlotName } from '../../core/cutover/state.ts'
 import type { LauncherEvent, LauncherView, SlotView } from './types.ts'
 import { onLines, sendLine } from './json-lines.ts'
 import { socketPath } from './socket-path.ts'
-import { sentences } from '../../core/records/released-sentences.ts'
 
 const requestTimeoutMs = 30_000
 
@@ -14,11 +13,9 @@ const requestTimeoutMs = 30_000
 export class LauncherRefusal extends Error {
   override readonly name = 'LauncherRefusal'
   readonly errno: string
-  readonly kind: 'old-launcher' | undefined
 
-  constructor(message: string, errno: string, kind?: 'old-launcher') {
-    super(kind === undefined ? message : `${message}: ${sentences.oldLauncher}`)
-    this.kind = kind
+  constructor(message: string, errno: string) {
+    super(message)
     this.errno = errno
   }
 }
@@ -64,8 +61,6 @@ export class LauncherClient {
   readonly #pending = new Map<number, (reply: Record<string, unknown>) => void>()
   #lastId = 0
   #closed = false
-  /** At a longer line, the launcher would close the connection. */
-  #lineMax = socketLineBytesMax
 
   private constructor(socket: Socket) {
     this.#socket = socket
@@ -97,7 +92,6 @@ export class LauncherClient {
     })
     onLines(socket, (value) => client.#onMessage(value, onEvent))
     const view = await client.request('hello', { proto: [1, 1] })
-    if (view['anyEnvironment'] === true) client.#lineMax = launcherLineBytesMax
     // The launcher is our own program, and `hello` has checked its protocol version.
     return { client, view: view as unknown as LauncherView }
   }
@@ -106,9 +100,10 @@ export class LauncherClient {
   async request(command: string, fields: object = {}): Promise<Record<string, unknown>> {
     const id = ++this.#lastId
     const request = { ...fields, id, do: command }
-    if (JSON.stringify(request).length > this.#lineMax) {
-      const text = `the request "${command}" is too long for the running launcher`
-      throw new LauncherRefusal(text, 'E2BIG', 'old-launcher')
+    // At a longer line, the launcher would close the connection.
+    if (JSON.stringify(request).length > launcherLineBytesMax) {
+      const text = `the request "${command}" is too long for the launcher`
+      throw new LauncherRefusal(text, 'E2BIG')
     }
     const reply = await new Promise<Record<string, unknown>>((resolve, reject) => {
       const timer = setTimeout(() => {

@@ -8,6 +8,7 @@
  * version when the new version exits. The daemon enables that last step, the armed rollback, in
  * advance.
  */
+import { VERSION } from '../../core/base/package-version.ts'
 import { existsSync, realpathSync } from 'node:fs'
 import { join, isAbsolute } from 'node:path'
 import { OtaError, isOtaError } from '../../core/base/errors.ts'
@@ -479,19 +480,25 @@ export class Launcher {
         a: { ...a.requests, ...this.#processes.outputOf('a') },
         b: { ...b.requests, ...this.#processes.outputOf('b') }
       },
-      runsProcesses: true,
-      stopSettings: true,
       armed: this.#armed,
       listens: this.#front.addresses,
       traffic: { a: a.traffic, b: b.traffic },
       refused: this.#front.refused,
-      renews: true,
-      proxyProtocol: true,
-      anyEnvironment: true,
+      ...features,
+      version: VERSION,
       hold: this.#front.hold?.counts ?? null
     }
   }
 }
+
+/** A daemon of 0.33.0, to which a self-update can go back, uses none of these unless it is told. */
+const features = {
+  renews: true,
+  proxyProtocol: true,
+  anyEnvironment: true,
+  runsProcesses: true,
+  stopSettings: true
+} as const
 
 /** The reason the app cannot keep running without the launcher; null if it can. */
 function detachBlocker(

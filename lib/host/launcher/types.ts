@@ -16,7 +16,7 @@ import type { AppMessage, AppReport } from './app-messages.ts'
 import type { ProxyProtocol } from '../../core/records/ota-json/probes.ts'
 import type { StopTarget } from '../../core/records/ota-json/stop-target.ts'
 
-/** Also written to `run/launch.json`, with `containers: true` if the launcher can run them. */
+/** Also written to `run/launch.json`, with `containers: true`, which a daemon of 0.33.0 needs. */
 export interface LaunchConfig {
   /** Absolute path of the home. */
   readonly home: string
@@ -73,7 +73,7 @@ export const stopSignals = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1',
 
 /** Runs the image in a release's folder. The launcher alone decides its mounts and privileges. */
 export interface ContainerOrder extends ImageOptions {
-  /** Replaces the order's own `argv`, which an older launcher would run on the host. */
+  /** Replaces the order's own `argv`. */
   readonly argv: readonly string[]
 }
 
@@ -94,7 +94,7 @@ export interface SpawnOrder {
   /** Fixed numbers for all of `ports`. The process then gets a network namespace of its own. */
   readonly containerPorts?: Readonly<Record<string, number>>
   readonly signal: (typeof stopSignals)[number]
-  /** By default, and with older launchers, `group` for a slot and `process` for a worker or job. */
+  /** By default `group` for a slot and `process` for a worker or job. */
   readonly stopTarget?: StopTarget
   /** Queue requests while no process serves. */
   readonly hold?: boolean
@@ -106,9 +106,9 @@ export interface SpawnOrder {
   readonly pass?: PassOptions
   /** Unlimited by default. */
   readonly limits?: Limits
-  /** 022 by default. Older launchers ignore it and pass on their own. */
+  /** 022 by default. */
   readonly umask?: number | undefined
-  /** The release's workers and scheduled jobs. An older launcher would ignore them. */
+  /** The release's workers and scheduled jobs. */
   readonly processes?: readonly ProcessOrder[]
 }
 
@@ -124,7 +124,7 @@ export interface ProcessOrder {
   readonly graceMs: number
   /** A scheduled run and its background tasks are stopped after this time. */
   readonly timeoutMs?: number
-  /** The worker does not start while another copy of the app answers there. Older launchers ignore it. */
+  /** The worker does not start while another copy of the app answers there. */
   readonly probed?: ProbedPorts
   readonly run: SpawnOrder
 }
@@ -258,15 +258,9 @@ export interface LauncherView {
   readonly traffic: Readonly<Record<'a' | 'b', Traffic>>
   /** Connections that found no slot in time. */
   readonly refused: number
-  /** Set if the launcher supports `renew`; older ones do not. */
-  readonly renews?: true
-  /** It can send PROXY protocol headers; an older launcher cannot. */
-  readonly proxyProtocol?: true
-  /** It takes long requests, `literalEnv`, and all names but reserved ones; an older one does not. */
-  readonly anyEnvironment?: true
-  /** It takes `processes`, in an order and as a request; an older launcher does not. */
-  readonly runsProcesses?: true
-  /** It knows `stopTarget` and `timeoutMs`; an older launcher would ignore them. */
+  /** Launchers up to 0.33.0 omit it. */
+  readonly version?: string
+  /** Absent if the launcher would ignore parts of an order. */
   readonly stopSettings?: true
   /** Counters of the hold proxy, if it runs. */
   readonly hold?: HoldCounts | null

@@ -134,7 +134,7 @@ test('an app gets its socket and control stream, and its limit', options, async 
   t.is(await node.install('j'), 'own over-limit')
 })
 
-test('a missing runc and an old launcher are faults of the host', options, async (t) => {
+test('a missing runc is a fault of the host', options, async (t) => {
   const node = await openNode(t, { i: {} })
   const retried = async () =>
     await node.daemon().until(({ quarantine }) => quarantine.every(({ active }) => !active))
@@ -145,12 +145,6 @@ test('a missing runc and an old launcher are faults of the host', options, async
   execFileSync('umount', [runc])
   await retried()
 
-  const launch = join(node.home, 'run', 'launch.json')
-  fs.writeFileSync(launch, fs.readFileSync(launch, 'utf8').replace(',"containers":true', ''))
-  t.is(await node.install('i'), 'host runtime')
-  t.ok(/launcher is too old.*\nremedy: .*restart ota-node/.test(node.shown()))
-  await node.restart()
-  await retried()
   t.is(await node.install('i'), 'installed')
 
   execFileSync('mount', ['--bind', '/dev/null', runc])

@@ -14,7 +14,7 @@ import {
   readAssetIndex,
   type ReleaseAssets
 } from '../../launcher/asset-index.ts'
-import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
+import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
 import { hashedName } from '../../launcher/measure/path-segments.ts'
 import type { AssetFolder } from '../../../core/records/ota-json/types.ts'
 import { readOtaJson } from '../spec/runspec.ts'
@@ -24,8 +24,6 @@ import type { HomeContext } from '../spec/installation.ts'
 /** Other nodes can still run a release that this one has removed, such as a superseded one. */
 const retentionMs = DAY
 const removedMax = 5
-const oldLauncher =
-  'the launcher is too old to serve the assets of other releases: update the package and restart ota-node'
 
 export interface AssetStoreDeps extends HomeContext {
   readonly trees: Pick<InstalledTrees, 'list' | 'manifests'>
@@ -58,10 +56,13 @@ export class AssetStore {
   async sync(): Promise<void> {
     await this.#queue.run(async () => {
       if (this.#isClosed) return
-      const fault = await this.#update().catch((error: unknown) => {
-        if (!isOtaError(error)) throw error
-        return `the assets of other releases may be missing: ${error.message}`
-      })
+      const fault = await this.#update().then(
+        () => null,
+        (error: unknown) => {
+          if (!isOtaError(error)) throw error
+          return `the assets of other releases may be missing: ${error.message}`
+        }
+      )
       if (fault !== null && fault !== this.#fault)
         this.#deps.log('assets-not-served', { text: fault })
       this.#fault = fault
@@ -78,11 +79,11 @@ export class AssetStore {
     this.#cancelTimer()
   }
 
-  async #update(): Promise<string | null> {
+  async #update(): Promise<void> {
     const { disk } = this.#deps
     const index = await this.#withInstalled(this.#index ?? readAssetIndex(this.#folder))
     this.#index = index
-    if (index.every(isEmpty) && (await disk.stat(this.#folder)) === null) return null
+    if (index.every(isEmpty) && (await disk.stat(this.#folder)) === null) return
     const path = join(this.#folder, assetIndexFile)
     const bytes = fromText(encodeAssetIndex(index))
     await disk.makeFolder(this.#folder, 0o700)
@@ -91,13 +92,7 @@ export class AssetStore {
     for (const name of await disk.list(this.#folder)) {
       if (name !== assetIndexFile && !used.has(name)) await disk.remove(join(this.#folder, name))
     }
-    try {
-      await this.#deps.launcher().request('assets')
-      return null
-    } catch (error) {
-      if (!(error instanceof LauncherRefusal)) throw error
-      return error.errno !== 'EPIPE' && used.size > 0 ? oldLauncher : null
-    }
+    await unlessRefused(this.#deps.launcher().request('assets'))
   }
 
   async #withInstalled(before: readonly ReleaseAssets[]): Promise<readonly ReleaseAssets[]> {

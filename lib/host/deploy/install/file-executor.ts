@@ -7,12 +7,8 @@ import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { StateBefore } from '../../../core/records/ota-json/state-compatibility.ts'
 import { encodePointer, type Pair, type Pointer } from '../../../core/records/current-pointer.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
-import {
-  checkOlderLauncher,
-  checkStart,
-  checkWithoutProcesses,
-  checkWithoutStopSettings
-} from '../spec/check-start.ts'
+import { oldLauncherWarning } from '../../launcher/launcher-age.ts'
+import { checkStart } from '../spec/check-start.ts'
 import { withFastTimers } from '../spec/fast-timers.ts'
 import { InstalledTrees } from '../trees/installed-trees.ts'
 import { PersistentPaths } from '../trees/persistent-paths.ts'
@@ -77,14 +73,8 @@ export interface FileExecutorOptions {
   readonly release: (name: string) => ReleaseFacts | null
   /** Replaces the plain runs of the hooks, since `hooks.before` may have agreed already. */
   readonly hooks?: () => Pick<OperatorHooks, 'beforeFlip' | 'afterTrial'>
-  /** Whether the launcher supports `renew`; false by default. */
-  readonly renews?: () => boolean
-  /** Whether the launcher lacks `anyEnvironment`; false by default. */
-  readonly isLauncherOld?: () => boolean
-  /** Whether the launcher runs workers and scheduled jobs; true by default. */
-  readonly runsProcesses?: () => boolean
-  /** Whether the launcher has `stopSettings`; true by default. */
-  readonly knowsStopSettings?: () => boolean
+  /** Whether the launcher is too old to start anything new; false by default. */
+  readonly isLauncherUnfit?: () => boolean
   /** The fault, if the release needs `persist/` and its disk is missing. */
   readonly findMissingDisk?: (release: string) => Promise<string | null>
   /** Receives failure messages; the journal keeps only the reason code. */
@@ -309,9 +299,8 @@ export class FileExecutor {
     const [runner, app] = [this.#options.runners.of(spec), installationOf(this.#site, spec)]
     await runner.checkSpec?.(app)
     checkStart(app)
-    if (runner.program && this.#options.isLauncherOld?.() === true) checkOlderLauncher(app)
-    if (this.#options.runsProcesses?.() === false) checkWithoutProcesses(app)
-    if (this.#options.knowsStopSettings?.() === false) checkWithoutStopSettings(app)
+    if (runner.program && this.#options.isLauncherUnfit?.() === true)
+      throw new OtaError('HELD', oldLauncherWarning, { facts: { kind: 'old-launcher' } })
   }
 
   async #collect(keep: readonly string[]): Promise<void> {
@@ -335,7 +324,7 @@ export class FileExecutor {
     // Workers and scheduled jobs have no control stream.
     if (spec.processes !== undefined) return true
     const { kind } = this.#expected(release)
-    if (kind !== 'params' || level < 2 || this.#options.renews?.() !== true) return true
+    if (kind !== 'params' || level < 2) return true
     const change = { from, to: release }
     const restart = await restartForParams(this.#disk, this.#home, change)
     return restart === 'all' || !(await isSameCode(this.#disk, this.#home, change))

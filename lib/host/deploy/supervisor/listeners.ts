@@ -2,11 +2,7 @@ import type { Log } from '../../../core/base/ports.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
 import { clientAddressWarning } from '../../../core/records/ota-json/client-address.ts'
 import type { ServingMode, SlotView } from '../../launcher/types.ts'
-import {
-  LauncherRefusal,
-  type LauncherClient,
-  unlessRefused
-} from '../../launcher/launcher-client.ts'
+import { type LauncherClient, unlessRefused } from '../../launcher/launcher-client.ts'
 import { readListeners, type TcpListener } from '../../system/proc.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { toLoopback } from './app-process.ts'
@@ -39,8 +35,6 @@ export class Listeners {
       for (const { name } of spec.listen) await this.#client.request('unlisten', { name })
       return
     }
-    if (spec.listen.some((entry) => entry.proxyProtocol !== undefined))
-      await this.#checkProxyProtocol()
     for (const { name, address, proxyProtocol } of spec.listen) {
       const request = { name, addr: address, how, waitMs: spec.maxPauseMs ?? 0 }
       const answer = await this.#client.request('listen', request)
@@ -57,15 +51,7 @@ export class Listeners {
     }
   }
 
-  /** An older launcher sends no header: probes would pass, and clients could forge their own. */
-  async #checkProxyProtocol(): Promise<void> {
-    const view = await this.#client.request('list', {})
-    if (view['proxyProtocol'] === true) return
-    const message = 'the launcher is too old for proxyProtocol'
-    throw new LauncherRefusal(message, 'ENOTSUP', 'old-launcher')
-  }
-
-  /** Whether no other program has taken a private port. An older launcher cannot tell. */
+  /** Whether no other program has taken a private port. */
   async isOwn(slot: SlotName): Promise<boolean> {
     return (await unlessRefused(this.#client.request('confirm', { slot })))?.['isOwn'] !== false
   }

@@ -71,12 +71,9 @@ export class ProcessMonitor {
     await this.untilGone(({ slot }) => slot === null)
   }
 
-  /** False if the launcher is too old to stop the runs of a scheduled process. */
-  async stopRuns(name: string): Promise<boolean> {
-    await this.#ask('list')
-    if (this.view.instances.some(({ startedMs }) => startedMs === undefined)) return false
+  /** Stops the runs of a scheduled process, and updates `view`. */
+  async stopRuns(name: string): Promise<void> {
     await this.#ask('stop-run', { name })
-    return true
   }
 
   /** False if this monitor was closed first. */

@@ -125,8 +125,6 @@ test('a capability, device or host folder needs the operator', { skip }, async (
   const script = 'mount -t tmpfs x /tmp && exec 3<>/dev/net/tun && touch /media/file && echo works'
   const fault = (fields: Partial<Isolation>): string | undefined =>
     checkIsolation(JSON.stringify({ ...plain, ...fields }), home)?.text
-  allow()
-  t.ok(fault({})?.includes('too old for isolated containers'))
   allow([`${source}:ro`, '/dev/net/tun', '/dev/missing', home])
   t.ok((await run(script, all)).includes(`asks for SYS_ADMIN, ${source}, which`))
   t.ok(fault(all)?.includes('does not allow'))

@@ -11,7 +11,6 @@ import { assetFolder } from '../../../../lib/host/launcher/asset-index.ts'
 import { Assets } from '../../../../lib/host/launcher/hold/assets.ts'
 import { HoldProxy } from '../../../../lib/host/launcher/hold/proxy.ts'
 import { hashOf } from '../../../../lib/host/launcher/measure/route-table.ts'
-import { LauncherRefusal } from '../../../../lib/host/launcher/launcher-client.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import { disk, writeTree } from '../../../support/core/artifact/trees.ts'
 import { listen, RawClient } from '../../../support/host/proxies.ts'
@@ -32,9 +31,8 @@ async function openNode(t: TestContext) {
   const trees = await TreeHome.create(t)
   const folder = assetFolder(trees.home.path)
   const proxy = new HoldProxy()
-  const state = { nowMs: 0, isLauncherOld: false }
+  const state = { nowMs: 0 }
   const request = async () => {
-    if (state.isLauncherOld) throw new LauncherRefusal('unknown verb assets', 'INTERNAL')
     proxy.assets = new Assets(folder)
     return await Promise.resolve({})
   }
@@ -174,13 +172,4 @@ test('answers follow HTTP, and a missing file leaves the request to the app', as
   t.ok(pipelined.split(/HTTP\/1.1 200.*?\r\n\r\n/s).join('|') === `|${large}||page`)
   await rm(folder, { recursive: true })
   t.alike(await get('/assets/a.css'), ['page'])
-})
-
-test('an old launcher does not stop the upgrade, and is reported', async (t) => {
-  const { trees, state, store } = await openNode(t)
-  state.isLauncherOld = true
-  await trees.stage(a, build('index-B4x9aQ1c'), service)
-  t.alike(store.warnings, [])
-  await trees.stage(b, build('two'), named)
-  t.ok(/launcher is too old/.test(store.warnings.join()))
 })

@@ -353,18 +353,13 @@ test('a run outlives its release, is listed, and can be stopped', slow, async (t
   })
   t.alike([row?.name, row?.state, row?.instances?.[0]?.release], ['sync', 'removed', id(1)])
 
-  const context = { home: host.home, log: noop }
+  const context = { log: noop }
   await t.exception(stopRuns(context, monitor, 'worker'), /no scheduled run of "worker"/)
   t.is(await stopRuns(context, monitor, 'sync'), 'stopped 1 run of "sync"')
   const ended = () => events().filter((line) => /^(?:sync|mail|worker).*ends$|killed/.test(line))
   t.alike(ended(), ['sync 1 ends'])
-  const older = {
-    view: monitor.view,
-    stopRuns: async () => false,
-    untilGone: monitor.untilGone.bind(monitor)
-  }
-  await stopRuns(context, older, 'mail')
-  t.alike(ended(), ['sync 1 ends', 'mail 1 ends'], 'also without the help of the launcher')
+  await stopRuns(context, monitor, 'mail')
+  t.alike(ended(), ['sync 1 ends', 'mail 1 ends'])
 })
 
 test('a worker as start keeps its trial when it exits at its memory limit', slow, async (t) => {

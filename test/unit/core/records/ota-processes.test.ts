@@ -4,10 +4,6 @@ import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { hookCommands } from '../../../../lib/core/records/ota-json/hook-commands.ts'
 import { nextDueMs } from '../../../../lib/core/records/ota-json/schedule.ts'
 import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
-import {
-  checkWithoutProcesses,
-  checkWithoutStopSettings
-} from '../../../../lib/host/deploy/spec/check-start.ts'
 import { decodeAppFile, encodeAppFile } from '../../../../lib/host/launcher/app-file.ts'
 import { parseSpawnOrder } from '../../../../lib/host/launcher/requests.ts'
 import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
@@ -90,17 +86,6 @@ test("a process overrides the release's settings, but not the operator's limits"
   )
 })
 
-const check = (processes: string[]) => () => {
-  const ota = decode({ worker: { start } })
-  const spec = mergeRunSpec({ release: 'r', ota }, { ...noLocalApp, processes })
-  checkWithoutProcesses({ spec } as never)
-}
-
-test('an older launcher is not given a release whose workers it would leave out', async (t) => {
-  await t.exception(check([]), /too old for "processes".*restart ota-node/)
-  await t.execution(check(['web']))
-})
-
 test('the launcher stores the processes for a start without a daemon', (t) => {
   const run = { release: 'r', gen: '0-0', cwd: '/', argv: start }
   const worker = { name: 'a', count: 2, runs: 'always', overlaps: true, graceMs: 5, run }
@@ -136,17 +121,4 @@ test('a process can have a probe of each kind, which older nodes do not know', a
     () => decode({ worker: { start, health: { probe: { tcp: '80' } } } }, isolated),
     /cannot reach/
   )
-})
-
-const checkStop =
-  (job: object, more: object = {}) =>
-  () => {
-    const ota = decode({ job: { start, schedule: '@daily', ...job } }, more)
-    checkWithoutStopSettings({ spec: mergeRunSpec({ release: 'r', ota }, noLocalApp) } as never)
-  }
-
-test('an older launcher is not given a timeout or a stop target that it would ignore', async (t) => {
-  await t.exception(checkStop({ timeout: 60 }), /too old for the "timeout"/)
-  await t.exception(checkStop({}, { stop: { target: 'process' } }), /too old for "stop.target"/)
-  await t.execution(checkStop({}, { start: ['rq', 'worker'] }), 'a released file still installs')
 })

@@ -26,10 +26,10 @@ function specOf(proxy: string, address: string, proxyProtocol?: unknown): RunSpe
   return mergeRunSpec({ release: 'r', ota }, noLocalApp)
 }
 
-/** Whether the daemon warns, given a mock launcher with these features. */
-async function warns(spec: RunSpec, features: object = { proxyProtocol: true }): Promise<boolean> {
+/** Whether the daemon warns. */
+async function warns(spec: RunSpec): Promise<boolean> {
   const events: string[] = []
-  const request = () => Promise.resolve({ ...features, addr: spec.listen[0]?.address })
+  const request = () => Promise.resolve({ addr: spec.listen[0]?.address })
   await new Listeners({ request }, (event) => void events.push(event)).open(spec)
   return events.includes('client-address-hidden')
 }
@@ -47,15 +47,14 @@ test('PROXY protocol headers for IPv4, IPv6 and dual-stack sockets', (t) => {
   t.is(header('v1', undefined, '::1'), undefined)
 })
 
-test('proxyProtocol needs a known version, the byte proxy and a recent launcher', async (t) => {
+test('proxyProtocol needs a known version and the byte proxy', async (t) => {
   await t.exception(() => specOf('bytes', '[::]:1', true), /proxyProtocol/)
   await t.exception(() => specOf('hold', '[::]:1', 'v1'), /needs proxy "bytes"/)
   await t.exception(() => specOf('off', '[::]:1', 'v1'), /needs proxy "bytes"/)
-  await t.exception(warns(specOf('bytes', '[::]:1', 'v2'), {}), /launcher is too old/)
 })
 
 test('the node warns only when the byte proxy hides remote clients', async (t) => {
-  for (const host of ['0.0.0.0', '[::]']) t.ok(await warns(specOf('bytes', `${host}:1`), {}))
+  for (const host of ['0.0.0.0', '[::]']) t.ok(await warns(specOf('bytes', `${host}:1`)))
   for (const host of ['127.0.0.1', '[::1]', 'localhost'])
     t.absent(await warns(specOf('bytes', `${host}:1`)))
   t.absent(await warns(specOf('bytes', '0.0.0.0:1', 'v2')))
