@@ -8,7 +8,7 @@ import { useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
 import { PrivateTeam } from '../../support/cli/private-team.ts'
 import { AccessHistory } from '../../support/core/access-history.ts'
 import { currentCode, type NodeCode } from '../../support/core/access-nodes.ts'
-import { load, released, releases } from './builds.ts'
+import { load, released, lastRelease } from './builds.ts'
 
 useFastKeyDerivation()
 
@@ -16,7 +16,7 @@ const count = Number(process.env['TEST_HISTORIES'] ?? 1)
 const first = Number(process.env['TEST_SEED'] ?? 1) * count
 
 test('old and new nodes keep every revocation', { timeout: (count + 4) * 120_000 }, async (t) => {
-  const build = await released(releases.at(-1)!)
+  const build = await released(lastRelease)
   const modules = ['authority/authority', 'trust/queries/state-digest', 'trust/membership']
   const loaded = await Promise.all(modules.map((path) => load<Partial<NodeCode>>(build, path)))
   const old = Object.assign({ name: 'old' }, ...loaded) as NodeCode

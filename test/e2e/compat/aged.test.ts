@@ -2,7 +2,7 @@ import test from 'brittle'
 import { assertContract } from '../../support/compat/contract.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
 import { agedArchive, readAged } from './aged.ts'
-import { current, release2bd17c2, released } from './builds.ts'
+import { current, lastRelease, release2bd17c2, released } from './builds.ts'
 import { restoreHomes } from './homes.ts'
 import { Workspace } from './workspace.ts'
 
@@ -16,8 +16,8 @@ test(
     assertContract(t, '2bd17c2/aged-homes.json', await readAged(w, current))
 
     await w.stop('one')
-    await w.start((await released(release2bd17c2)).root, 'one')
+    await w.start((await released(lastRelease)).root, 'one')
     await w.settled('one', { 'app.health': 'well' })
-    t.ok((await w.app('one', '/')).includes('second-token'), 'the old daemon opens the home again')
+    t.ok((await w.app('one', '/')).includes('second-token'), 'the last release opens the home too')
   }
 )

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { runProgram, type Program } from '../../../lib/cli/shared/program.ts'
 import { nodeProgram } from '../../../lib/cli/node/program.ts'
 import { publishProgram } from '../../../lib/cli/publish/program.ts'
-import { bundledLibraries } from '../../../lib/host/sandbox/jail/node-mounts.ts'
 import * as library from '../../../lib/index.ts'
 
 /** A released commit. Its paths belong to the release: they do not follow renames in this tree. */
@@ -94,6 +93,14 @@ const release9132329: Release = {
   fixtures: '9132329/'
 }
 
+/** 0.33.0, the oldest version that must fully work with this one. */
+export const lastRelease: Release = {
+  ...releaseB684761,
+  name: '4eca9b6',
+  commit: '4eca9b64b540d8fca1864da31c63fd08848cc8fa',
+  fixtures: '4eca9b6/'
+}
+
 export const releases: readonly Release[] = [
   release253e776,
   releaseB684761,
@@ -104,7 +111,8 @@ export const releases: readonly Release[] = [
   releaseE329ef2,
   releaseBe7a161,
   release4ee948f,
-  release9132329
+  release9132329,
+  lastRelease
 ]
 
 /** The releases that have everything in `features.ts`. */
@@ -119,15 +127,7 @@ export function sampleOf(all: readonly Release[]): readonly Release[] {
   return all.filter((_, index) => index === 0 || index === all.length - 1)
 }
 
-/** For a loop that runs each release for minutes: the newest, or all under `npm run suite -- compat`. */
-export function newestOf(all: readonly Release[]): readonly Release[] {
-  return process.env['TEST_RELEASES'] === 'all' ? all : all.slice(-1)
-}
-
 export const repository = process.cwd()
-
-/** 253e776 does not mount a Node's shared libraries in its jail, so it cannot migrate with them. */
-export const releaseLacksJail = (await bundledLibraries(process.execPath)).length > 0
 
 type Streams = Parameters<typeof runProgram>[1]
 

@@ -1,20 +1,19 @@
 import test from 'brittle'
 import { assertContract } from '../../support/compat/contract.ts'
-import { current, featureReleases, released, releaseB684761 } from './builds.ts'
+import { current, lastRelease, released } from './builds.ts'
 import { readFeatures, runFeatures } from './features.ts'
 import { Workspace } from './workspace.ts'
 
 test(
-  'what b684761 added keeps its output and files, and that release opens them',
+  'analysis, data releases and the updater keep their output and files, and the last release opens them',
   { timeout: 540_000 },
   async (t) => {
     const w = new Workspace()
     t.teardown(() => w.close())
     await runFeatures(w, current)
-    for (const { fixtures } of featureReleases)
-      assertContract(t, `${fixtures}features.json`, w.seen.contract())
+    assertContract(t, `${lastRelease.fixtures}features.json`, w.seen.contract())
 
-    const stored = await readFeatures(w, await released(releaseB684761))
+    const stored = await readFeatures(w, await released(lastRelease))
     t.is(await w.app('node', '/'), 'web-2', 'the old daemon runs the app')
     t.ok(stored['data']?.includes('[]=site-2'), 'it serves the data')
     t.ok(stored['updater']?.includes('file=app-2'), 'the old updater starts the current version')

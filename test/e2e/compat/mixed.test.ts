@@ -5,14 +5,11 @@ import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { addressesInInvite } from '../../../lib/net/replica/invite-addresses.ts'
 import {
   current,
-  newestOf,
+  lastRelease,
   release253e776,
   release710d1f8,
   released,
-  releaseB684761,
-  releaseLacksJail,
-  releases,
-  serverReleases
+  releaseB684761
 } from './builds.ts'
 import { writeData } from './features.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
@@ -65,80 +62,68 @@ test('253e776 ignores a release that it would fail, and b684761 installs it', as
   t.alike(w.events('253e776', 'edge'), [], 'and starts no upgrade')
 })
 
-for (const release of newestOf(releases)) {
-  test(
-    `a node of ${release.name} and a new daemon under its launcher roll out releases together`,
-    { timeout: 540_000, skip: releaseLacksJail && release === release253e776 },
-    async (t) => {
-      const old = await released(release)
-      const w = new Workspace()
-      t.teardown(() => w.close())
-      for (const name of ['dist', 'package.json']) {
-        cpSync(join(old.root, name), w.path(`package/${name}`), { recursive: true })
-      }
-      symlinkSync(join(current.root, 'node_modules'), w.path('package/node_modules'))
-      await w.init(old)
-      const health = { probe: { http: 'http:/healthz' }, interval: 2, badFor: 20 }
-      await w.release(old, 1, { health })
-      const homes = ['old', 'new']
-      for (const [slot, home] of homes.entries()) {
-        await w.node(old, `join @fleet.invite --slot ${slot} --home @${home}`)
-        w.setPolicy(home, 'off')
-        await w.node(old, `import @r1.bundle --home @${home}`)
-      }
-      await w.start(w.path('package'), 'new', ['--peers', await w.start(old.root, 'old')])
-      for (const home of homes) {
-        await w.settled(home, { 'running.label': '1.0.0' })
-        await w.app(home, '/1', home)
-      }
-
-      // Upgrade the package in place. The running launcher starts its next daemon from the new files.
-      const pidOf = (name: string): number | null => runningPid(w.path('new/run/pids'), name)
-      const [app, daemon] = [pidOf('a'), pidOf('daemon')]
-      if (app === null || daemon === null) throw new Error('the pid files are unreadable')
-      renameSync(w.path('package/dist'), w.path('package/replaced'))
-      symlinkSync(join(current.root, 'dist'), w.path('package/dist'))
-      process.kill(daemon, 'SIGKILL')
-      await w.until('the new daemon is ready', () => w.events('new', 'ready').length === 2)
-      await w.settled('new', { peers: 1 })
-      t.is(pidOf('a'), app, 'the new daemon adopts the running app')
-
-      // Each node gets one release only from the other.
-      // With `hold`, the old launcher starts the new proxy.
-      const handover = { class: 'exclusive', proxy: 'hold', warm: 0.5, observe: 0.5, linger: 0.2 }
-      const settings = { health, handover, shadow: { policy: 'off' } }
-      for (const [n, publisher, entry] of [
-        [2, current, 'new'],
-        [3, old, 'old']
-      ] as const) {
-        await w.release(publisher, n, settings)
-        await w.node(old, `import @r${n}.bundle --home @${entry}`)
-        for (const home of homes) {
-          await w.settled(home, { 'running.label': `${n}.0.0` })
-          await w.completed(home)
-          t.is(await w.app(home, '/1'), home, `the ${home} node runs ${n}.0.0 with its data`)
-        }
-      }
-      t.is(
-        at(await w.node(old, 'status --home @new'), '0.data.running.label'),
-        '3.0.0',
-        'old client'
-      )
-      if (serverReleases.includes(release)) await assertHalts(t, w, settings)
-
-      await w.stop('old')
-      await w.start(current.root, 'old')
-      await w.settled('old', { 'app.health': 'well' })
-      const trustsAll = !serverReleases.includes(release)
-      t.is(
-        w.read('old/run/app.json').includes('0.0.0.0/0'),
-        trustsAll,
-        'it trusts the same proxies'
-      )
-      t.is(w.events('old', 'every-proxy-trusted').length > 0, trustsAll, 'and warns if that is all')
+test(
+  'a node of the last release and a new daemon under its launcher roll out releases together',
+  { timeout: 540_000 },
+  async (t) => {
+    const old = await released(lastRelease)
+    const w = new Workspace()
+    t.teardown(() => w.close())
+    for (const name of ['dist', 'package.json']) {
+      cpSync(join(old.root, name), w.path(`package/${name}`), { recursive: true })
     }
-  )
-}
+    symlinkSync(join(current.root, 'node_modules'), w.path('package/node_modules'))
+    await w.init(old)
+    const health = { probe: { http: 'http:/healthz' }, interval: 2, badFor: 20 }
+    await w.release(old, 1, { health })
+    const homes = ['old', 'new']
+    for (const [slot, home] of homes.entries()) {
+      await w.node(old, `join @fleet.invite --slot ${slot} --home @${home}`)
+      w.setPolicy(home, 'off')
+      await w.node(old, `import @r1.bundle --home @${home}`)
+    }
+    await w.start(w.path('package'), 'new', ['--peers', await w.start(old.root, 'old')])
+    for (const home of homes) {
+      await w.settled(home, { 'running.label': '1.0.0' })
+      await w.app(home, '/1', home)
+    }
+
+    // Upgrade the package in place. The running launcher starts its next daemon from the new files.
+    const pidOf = (name: string): number | null => runningPid(w.path('new/run/pids'), name)
+    const [app, daemon] = [pidOf('a'), pidOf('daemon')]
+    if (app === null || daemon === null) throw new Error('the pid files are unreadable')
+    renameSync(w.path('package/dist'), w.path('package/replaced'))
+    symlinkSync(join(current.root, 'dist'), w.path('package/dist'))
+    process.kill(daemon, 'SIGKILL')
+    await w.until('the new daemon is ready', () => w.events('new', 'ready').length === 2)
+    await w.settled('new', { peers: 1 })
+    t.is(pidOf('a'), app, 'the new daemon adopts the running app')
+
+    // Each node gets one release only from the other.
+    // With `hold`, the old launcher starts the new proxy.
+    const handover = { class: 'exclusive', proxy: 'hold', warm: 0.5, observe: 0.5, linger: 0.2 }
+    const settings = { health, handover, shadow: { policy: 'off' } }
+    for (const [n, publisher, entry] of [
+      [2, current, 'new'],
+      [3, old, 'old']
+    ] as const) {
+      await w.release(publisher, n, settings)
+      await w.node(old, `import @r${n}.bundle --home @${entry}`)
+      for (const home of homes) {
+        await w.settled(home, { 'running.label': `${n}.0.0` })
+        await w.completed(home)
+        t.is(await w.app(home, '/1'), home, `the ${home} node runs ${n}.0.0 with its data`)
+      }
+    }
+    t.is(at(await w.node(old, 'status --home @new'), '0.data.running.label'), '3.0.0', 'old client')
+    await assertHalts(t, w, settings)
+
+    await w.stop('old')
+    await w.start(current.root, 'old')
+    await w.settled('old', { 'app.health': 'well' })
+    t.absent(w.read('old/run/app.json').includes('0.0.0.0/0'), 'it does not trust every proxy')
+  }
+)
 
 /** Each node in turn fails a release, which the other must then not try. A fix reaches both. */
 async function assertHalts(t: TestContext, w: Workspace, settings: object): Promise<void> {

@@ -1,12 +1,12 @@
-/** A running node of 0.31.0 and one of this build, as the commands of both publishers show them. */
+/** A running node of 0.33.0 and one of this build, as the commands of both publishers show them. */
 import test from 'brittle'
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import type { FleetSnapshot } from '../../../lib/publisher/fleet/types.ts'
-import { current, released, releases, type Build } from './builds.ts'
+import { current, released, lastRelease, type Build } from './builds.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
 
 test('both publishers see one host fault on both nodes', { timeout: 5 * MINUTE }, async (t) => {
-  const old = await released(releases.find(({ name }) => name === '4ee948f')!)
+  const old = await released(lastRelease)
   const w = new Workspace()
   t.teardown(() => w.close())
   await w.init(old)
@@ -45,10 +45,9 @@ test('both publishers see one host fault on both nodes', { timeout: 5 * MINUTE }
     )
     t.ok(one?.join().includes('host fault: a program or library'), one?.join())
     t.alike(one, other)
-    const kind = build === current ? 'host-fault' : undefined
     t.alike(
       nodes.map(({ reason }) => reason?.kind),
-      [kind, kind]
+      ['host-fault', 'host-fault']
     )
   }
 })

@@ -1,4 +1,4 @@
-/** A publisher of 0.31.0 and of this build each show the same for the nodes of both. */
+/** A publisher of 0.33.0 and of this build each show the same for the nodes of both. */
 import test from 'brittle'
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import { listProblems } from '../../../lib/core/problems/list-problems.ts'
@@ -11,7 +11,6 @@ import { buildNodeRows } from '../../../lib/publisher/fleet/node-rows.ts'
 import { resultOnNodes } from '../../../lib/publisher/guards/failed-releases.ts'
 import { isStoppedByOutput } from '../../../lib/publisher/release/stopped-by-output.ts'
 import {
-  crowded,
   newId,
   newRelease,
   oldId,
@@ -21,7 +20,7 @@ import {
   thisNode,
   type Situation
 } from '../../support/daemon/reported-situations.ts'
-import { load, released, releases } from './builds.ts'
+import { load, released, lastRelease } from './builds.ts'
 
 const current = {
   ...thisNode,
@@ -47,7 +46,7 @@ const modules = [
 ]
 
 async function loadReleased(): Promise<Code> {
-  const build = await released(releases.find(({ name }) => name === '4ee948f')!)
+  const build = await released(lastRelease)
   return Object.assign({}, ...(await Promise.all(modules.map((path) => load(build, path)))))
 }
 
@@ -90,18 +89,9 @@ test('each publisher shows the same for old and new nodes', options, async (t) =
         node.encodeStatusReport(reportIn(situation, { node, hasOwnArguments }))
       )
       const label = `${name}${hasOwnArguments ? ', with own arguments' : ''}`
-      t.alike(shown(old, fromNew!), shown(old, fromOld!), `0.31.0 on ${label}`)
+      t.alike(shown(old, fromNew!), shown(old, fromOld!), `0.33.0 on ${label}`)
       t.alike(shown(current, fromOld!), shown(current, fromNew!), `this build on ${label}`)
     }
-})
-
-test('the kinds displace no field that 0.31.0 reads', options, async (t) => {
-  const old = await loadReleased()
-  const reports = crowded(reportIn(situations['a full disk']))
-  const [fromOld, fromNew] = [old, current].map((node) =>
-    reports.map((report) => old.decodeStatusReport(node.encodeStatusReport(report)))
-  )
-  t.alike(fromNew, fromOld)
 })
 
 /** The same status with other words, and the same kinds. */
@@ -128,20 +118,6 @@ const misledIn = (publisher: Code): readonly string[] =>
     return conclusions(publisher, report) === conclusions(publisher, reworded(report)) ? [] : name
   })
 
-test('0.31.0 depends on the sentences, and this build on the kinds', options, async (t) => {
-  const old = await loadReleased()
+test('this build depends on the kinds, and not on the sentences', (t) => {
   t.alike(misledIn(current), [])
-  t.alike(misledIn(old), [
-    'a port in use',
-    "an operator's rollback that does not start",
-    'a member that its group may harm',
-    'more errors without a way back',
-    'a failed test without a way back',
-    'a test that both versions keep failing',
-    'more error output',
-    'idle workers',
-    'a rollback after a regression',
-    'a first download',
-    "a follower's turn"
-  ])
 })

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { agedArchive, readAged, runAged } from './aged.ts'
-import { released, releases, type Build } from './builds.ts'
+import { lastRelease, released, releases, type Build } from './builds.ts'
 import { fixturePath, type Contract } from '../../support/compat/contract.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
 import { readHomes, restoreHomes, saveHomes, scenarioArchive, type Archive } from './homes.ts'
@@ -110,7 +110,9 @@ async function recordRun(
     saveHomes(w, archive)
     return w.seen.contract()
   }
-  await (name === null ? inWorkspace(observe) : record(`${fixtures}${name}.json`, observe))
+  await (name === null || release !== lastRelease
+    ? inWorkspace(observe)
+    : record(`${fixtures}${name}.json`, observe))
   await record(archive.name.replace(/\.br$/, ''), async (w) => {
     restoreHomes(w, archive)
     return await read(w, build)

@@ -1,33 +1,22 @@
 import test, { type TestContext } from 'brittle'
-import {
-  type Build,
-  release253e776,
-  current,
-  released,
-  releaseLacksJail,
-  releases,
-  sampleOf
-} from './builds.ts'
+import { type Build, current, lastRelease, released } from './builds.ts'
 import { assertContract } from '../../support/compat/contract.ts'
 import { readHomes } from './homes.ts'
 import { runScenario } from './scenario.ts'
 import { at, Workspace } from './workspace.ts'
 
 test(
-  'output and files keep their format, and every release opens them',
-  { timeout: 540_000, skip: releaseLacksJail },
+  'output and files keep their format, and the last release opens them',
+  { timeout: 540_000 },
   async (t) => {
     const w = new Workspace()
     t.teardown(() => w.close())
     await runScenario(w, current)
-    for (const { fixtures } of releases)
-      assertContract(t, `${fixtures}scenario.json`, w.seen.contract())
+    assertContract(t, `${lastRelease.fixtures}scenario.json`, w.seen.contract())
 
-    for (const release of sampleOf(releases).toReversed()) {
-      await w.stop('node')
-      await assertOpens(t, w, await released(release))
-    }
-    const old = await released(release253e776)
+    await w.stop('node')
+    const old = await released(lastRelease)
+    await assertOpens(t, w, old)
     await w.release(old, 5)
     await w.node(old, 'import @r5.bundle')
     await w.node(old, 'rollback')

@@ -5,7 +5,7 @@ import test from 'brittle'
 import { assertContract } from '../../support/compat/contract.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
 import { VERSION } from '../../../lib/core/base/package-version.ts'
-import { current, newestOf, released, serverReleases, sampleOf } from './builds.ts'
+import { current, lastRelease, released, serverReleases, sampleOf } from './builds.ts'
 import { restoreHomes } from './homes.ts'
 import {
   install,
@@ -33,7 +33,7 @@ for (const version of sampleOf(serverReleases)) {
 
       await stopServers(w)
       t.alike(
-        await startServers(w, await released(version)),
+        await startServers(w, await released(lastRelease)),
         ['3-12-12-hello-4711', '112'],
         'the old daemon runs what the new one installed'
       )
@@ -50,52 +50,50 @@ function installPackage(folder: string, root: string): void {
   fs.symlinkSync(join(current.root, 'node_modules'), join(folder, 'node_modules'))
 }
 
-for (const version of newestOf(serverReleases)) {
-  test(
-    `running services of ${version.name} are upgraded in place, and then take releases, without losing a request`,
-    { skip, timeout: 540_000 },
-    async (t) => {
-      const w = new Workspace()
-      t.teardown(() => w.close())
-      restoreHomes(w, serverArchive(version))
-      mockSystemd(w)
-      const old = await released(version)
-      const root = w.path('package')
-      installPackage(root, old.root)
-      await startServers(w, { ...old, root })
+test(
+  'running services of the last release are upgraded in place, and then take releases, without losing a request',
+  { skip, timeout: 540_000 },
+  async (t) => {
+    const w = new Workspace()
+    t.teardown(() => w.close())
+    restoreHomes(w, serverArchive(lastRelease))
+    mockSystemd(w)
+    const old = await released(lastRelease)
+    const root = w.path('package')
+    installPackage(root, old.root)
+    await startServers(w, { ...old, root })
 
-      const load = { isDone: false, answers: new Set<string>() }
-      const clients = services.map(async (name) => {
-        while (!load.isDone) {
-          load.answers.add(
-            await w.app(name, '/').catch((error: unknown) => `${name}: ${String(error)}`)
-          )
-          await sleep(20)
-        }
-      })
-      try {
-        installPackage(root, current.root)
-        for (const name of services) w.reload(name)
-        for (const name of services) {
-          await w.until(`${name} has a new daemon`, () => w.events(name, 'ready').length === 2)
-          await w.settled(name, { daemon: VERSION })
-        }
-        // The old launchers now spawn the new container starter and the new HTTP proxy.
-        const handover = { class: 'overlap', proxy: 'hold', warm: 0, observe: 0.5, linger: 0 }
-        await release(w, current, 'shop', { n: 3, handover })
-        await release(w, current, 'box', { n: 3 })
-        await install(w, current, { shop: 3, box: 3 })
-        await w.until('both answer as version 3', () => load.answers.size >= 4)
-      } finally {
-        load.isDone = true
-        await Promise.all(clients)
+    const load = { isDone: false, answers: new Set<string>() }
+    const clients = services.map(async (name) => {
+      while (!load.isDone) {
+        load.answers.add(
+          await w.app(name, '/').catch((error: unknown) => `${name}: ${String(error)}`)
+        )
+        await sleep(20)
       }
-      t.alike([...load.answers].toSorted(), [
-        '2-12-12-hello-4711',
-        '212',
-        '3-12-12-hello-4711',
-        '312'
-      ])
+    })
+    try {
+      installPackage(root, current.root)
+      for (const name of services) w.reload(name)
+      for (const name of services) {
+        await w.until(`${name} has a new daemon`, () => w.events(name, 'ready').length === 2)
+        await w.settled(name, { daemon: VERSION })
+      }
+      // The old launchers now spawn the new container starter and the new HTTP proxy.
+      const handover = { class: 'overlap', proxy: 'hold', warm: 0, observe: 0.5, linger: 0 }
+      await release(w, current, 'shop', { n: 3, handover })
+      await release(w, current, 'box', { n: 3 })
+      await install(w, current, { shop: 3, box: 3 })
+      await w.until('both answer as version 3', () => load.answers.size >= 4)
+    } finally {
+      load.isDone = true
+      await Promise.all(clients)
     }
-  )
-}
+    t.alike([...load.answers].toSorted(), [
+      '2-12-12-hello-4711',
+      '212',
+      '3-12-12-hello-4711',
+      '312'
+    ])
+  }
+)

@@ -1,4 +1,4 @@
-// An app with the library of 0.31.0 and one with this version share a connection.
+// An app with the library of 0.33.0 and one with this version share a connection.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import test from 'brittle'
@@ -7,10 +7,10 @@ import { LoopbackPublisher } from '../../support/library/loopback-publisher.ts'
 import { AppConnection, PeerApp } from '../../support/library/peer-app.ts'
 import { exchangeRelease } from '../../support/library/swarm-history.ts'
 import { waitFor } from '../../support/wait.ts'
-import { released, releases } from './builds.ts'
+import { released, lastRelease } from './builds.ts'
 
 test('old and new apps exchange releases on a shared swarm', { timeout: 540_000 }, async (t) => {
-  const { root } = await released(releases.find(({ name }) => name === '4ee948f')!)
+  const { root } = await released(lastRelease)
   const entry = pathToFileURL(join(root, 'dist/lib/index.js')).href
   const library = (await import(entry)) as { subscribe: typeof subscribe }
   const publisher = await LoopbackPublisher.create(t)

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { current, releases } from './builds.ts'
+import { current, lastRelease } from './builds.ts'
 import {
   assertContract,
   missing,
@@ -8,19 +8,19 @@ import {
 } from '../../support/compat/contract.ts'
 import { commandsOf, emittedNames, exportsOf } from './surface.ts'
 
-for (const { name, fixtures } of releases) {
-  test(`exports, methods and exit codes of ${name} still exist`, async (t) => {
-    assertContract(t, `${fixtures}exports.json`, await exportsOf(current))
-  })
+const { name, fixtures } = lastRelease
 
-  test(`commands and flags of ${name} still exist`, (t) => {
-    assertContract(t, `${fixtures}commands.json`, commandsOf(current))
-  })
+test(`exports, methods and exit codes of ${name} still exist`, async (t) => {
+  assertContract(t, `${fixtures}exports.json`, await exportsOf(current))
+})
 
-  test(`log events, JSON tags and metrics of ${name} keep their names and fields`, (t) => {
-    assertContract(t, `${fixtures}emitted.json`, emittedNames(current))
-  })
-}
+test(`commands and flags of ${name} still exist`, (t) => {
+  assertContract(t, `${fixtures}commands.json`, commandsOf(current))
+})
+
+test(`log events, JSON tags and metrics of ${name} keep their names and fields`, (t) => {
+  assertContract(t, `${fixtures}emitted.json`, emittedNames(current))
+})
 
 function contractOf(value: object, subject = 'event'): Contract {
   const seen = new Observations()

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import test from 'brittle'
 import { reservePort } from '../../support/ports.ts'
-import { current, release2bd17c2, release710d1f8, released } from './builds.ts'
+import { current, lastRelease, release710d1f8, released } from './builds.ts'
 import { writeData, writeWebApp } from './features.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
 
@@ -54,10 +54,10 @@ test(
 )
 
 test(
-  'a node of 2bd17c2 follows the verdict that --wait signs, and its publisher reads it',
+  'a node of the last release follows the verdict that --wait signs, and its publisher reads it',
   { timeout: 540_000 },
   async (t) => {
-    const old = await released(release2bd17c2)
+    const old = await released(lastRelease)
     const w = new Workspace()
     t.teardown(() => w.close())
     await w.publish(old, `init --name compat --solo --private --memory 64MiB ${LOOPBACK} +key`)

@@ -1,7 +1,7 @@
 // What a node with a worker stores: logs by process, crash records and the moment of its hook.
 import { appendFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
-import { current, releaseE329ef2, released, type Build } from './builds.ts'
+import { current, lastRelease, releaseE329ef2, released, type Build } from './builds.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
 
 const otaJson = {
@@ -33,7 +33,7 @@ function storedCrashes(w: Workspace): unknown[] {
 }
 
 test(
-  "a worker's home of e329ef2 opens whole, and again in that release",
+  "a worker's home of e329ef2 opens whole, and then in the last release",
   { timeout: 540_000 },
   async (t) => {
     const old = await released(releaseE329ef2)
@@ -52,7 +52,7 @@ test(
 
     let pids: number[] = []
     let crashes: unknown[] = []
-    for (const [run, build] of [old, current, old].entries()) {
+    for (const [run, build] of [old, current, await released(lastRelease)].entries()) {
       await w.start(build.root, 'node')
       await w.settled('node', { 'running.label': '1.0.0' })
       await w.until(

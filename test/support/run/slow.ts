@@ -9,7 +9,6 @@ export const slowFiles: readonly string[] = [
   'test/e2e/compat/library.test.ts',
   'test/e2e/compat/old-launcher.test.ts',
   'test/e2e/compat/private.test.ts',
-  'test/e2e/compat/secrets.test.ts',
   'test/e2e/compat/variables.test.ts',
   // security/access-histories, and the other tests named kept-revocations.
   'test/e2e/compat/access-histories.test.ts',
