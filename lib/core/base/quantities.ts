@@ -91,3 +91,11 @@ export function formatAge(ageMs: number): string {
 export function formatShare(ppm: number): string {
   return `${(ppm / 10_000).toFixed(1)} %`
 }
+
+/** Formats a duration with at most its two largest units. */
+export function formatTimeSpan(ms: number): string {
+  if (ms < MINUTE) return `${Math.ceil(ms / SECOND)} s`
+  if (ms < HOUR) return `${Math.floor(ms / MINUTE)} min`
+  if (ms < DAY) return `${Math.floor(ms / HOUR)} h ${Math.floor((ms % HOUR) / MINUTE)} min`
+  return `${Math.floor(ms / DAY)} d ${Math.floor((ms % DAY) / HOUR)} h`
+}

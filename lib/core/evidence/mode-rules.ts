@@ -101,8 +101,6 @@ export interface PlanRules {
   readonly haltsOnFailureRate: boolean
   /** Nodes that failed or measured worse hold a rollout that advances by reports. */
   readonly holdsOnDoubts: boolean
-  /** A sharp rise in resource use is a reason to hold a stage. */
-  readonly holdsOnResourceUse: boolean
   /** A node without an app does not install a release that a report holds. */
   readonly holdDelaysFirstInstall: boolean
   /** A failure in an open network holds the rollout until the signers widen it. */

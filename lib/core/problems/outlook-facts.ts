@@ -21,7 +21,7 @@ export interface OutlookFacts {
   readonly state: string
   readonly view: Pick<
     RolloutView,
-    'obstacle' | 'awaitedNodes' | 'canaries' | 'good' | 'failures' | 'stage' | 'resume'
+    'waits' | 'next' | 'isLastStep' | 'canaries' | 'good' | 'failures' | 'stage' | 'resume'
   >
   /** The stages of its plan; 0 if it goes node by node. */
   readonly stages: number
@@ -63,12 +63,17 @@ export function awaitsOperator({ state, reason, faults }: NodeFacts): boolean {
 
 /** The nodes whose turn it is, or whose results are awaited, if each lacks the release and awaits its operator. */
 export function heldCanaries({ view, nodes, release }: OutlookFacts): readonly OutlookNode[] {
-  const { action, keys = [], count } = view.awaitedNodes ?? {}
-  if (action !== 'upgrade' && action !== 'report' && action !== 'retry') return []
+  if (view.next?.kind !== 'nodes' || ['connect', 'recover'].includes(view.next.action)) return []
+  const { keys, count } = view.next.nodes
   const held = nodes.filter(
     (node) => keys.includes(node.key) && node.release !== release && awaitsOperator(node)
   )
   return held.length === count ? held : []
+}
+
+/** The canaries that owe a second attempt, if the next step is theirs. */
+export function awaitedRetry({ view: { next } }: OutlookFacts): NamedNodes | null {
+  return next?.kind === 'nodes' && next.action === 'retry' ? next.nodes : null
 }
 
 /** The release's problems of these kinds, worst first. */

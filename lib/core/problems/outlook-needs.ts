@@ -4,6 +4,7 @@ import { isBusy } from '../cutover/guard/wait-text.ts'
 import { blamesTarget, graceMs, type NodeFacts } from './facts.ts'
 import { worksAgain } from './observation.ts'
 import {
+  awaitedRetry,
   awaitsOperator,
   heldBy,
   heldCanaries,
@@ -17,6 +18,7 @@ import {
 import { awaitedRise } from './outlook-waits.ts'
 import { nextWiden, remedy, type Remedy } from './remedy.ts'
 import type { NeedCause, Problem } from './types.ts'
+import { waitOfKind } from '../rollout/state/wait.ts'
 
 interface Need {
   readonly cause: NeedCause
@@ -85,8 +87,9 @@ function endedBadly(facts: OutlookFacts): Need | null {
     return { cause: 'failed', text, remedies: [inspectFailure(facts), publish(facts)] }
   }
   if (state !== 'halted') return null
-  if (view.obstacle?.kind === 'lost') {
-    const text = `its canaries ${nameListed(facts, view.obstacle.nodes)} stopped answering after they installed it`
+  const lost = waitOfKind(view.waits, 'lost')
+  if (lost !== undefined && view.failures === 0) {
+    const text = `its canaries ${nameListed(facts, lost.nodes)} stopped answering after they installed it`
     const again = remedy('if the release is not the cause', { kind: 'resume', release })
     return { cause: 'lost', text, remedies: [showNodes, again, abort(facts)] }
   }
@@ -100,19 +103,20 @@ function endedBadly(facts: OutlookFacts): Need | null {
   return { cause: 'failed', text: failedText(facts), remedies }
 }
 
-function suspension({ view: { obstacle }, release, nodes }: OutlookFacts): Need | null {
-  if (obstacle?.kind === 'pause') {
+function suspension({ view, release, nodes }: OutlookFacts): Need | null {
+  const isEnding = view.isLastStep === true
+  if (waitOfKind(view.waits, 'pause')) {
     // A rollout completes without its followers, and without nodes whose place it never reaches.
     const isDone = (node: OutlookNode): boolean =>
       node.release === release ||
       node.follower === true ||
       awaitsOperator(node) ||
       node.reason?.code === 'place'
-    if (obstacle.isLastStep && nodes.every(isDone)) return null
+    if (isEnding && !waitOfKind(view.waits, 'finding') && nodes.every(isDone)) return null
     const remedies = [remedy('to end the pause', { kind: 'resume', release })]
     return { cause: 'paused', text: 'someone has paused its rollout', remedies }
   }
-  if (obstacle?.kind !== 'trust') return null
+  if (isEnding || !waitOfKind(view.waits, 'expired-trust')) return null
   const text = 'the list of those who may sign releases has expired'
   return { cause: 'trust', text, remedies: [remedy('to renew it', { kind: 'renew-trust' })] }
 }
@@ -120,8 +124,9 @@ function suspension({ view: { obstacle }, release, nodes }: OutlookFacts): Need 
 /** In an open network anyone can forge a failure, so it stops nothing for good. */
 function openFailures(facts: OutlookFacts): Need | null {
   const { view, release } = facts
-  if (view.obstacle?.kind !== 'failures') return null
-  const { next, excluded, suspect } = view.obstacle
+  const signers = waitOfKind(view.waits, 'signers')
+  if (signers === undefined || signers.isRetried) return null
+  const { next, excluded, suspect } = signers
   const resume = (purpose: string, exclude: readonly string[]): Remedy =>
     remedy(purpose, { kind: 'resume', release, ...(exclude.length > 0 && { exclude }) })
   const stop = remedy('to stop it', { kind: 'abort', release })
@@ -138,12 +143,9 @@ function openFailures(facts: OutlookFacts): Need | null {
 /** A node keeps the release, but does not pass it. Without such a problem, a check is only pending. */
 function finding(facts: OutlookFacts): Need | null {
   // A canary whose members are only silent reports no finding, and does not pass either.
-  const problems =
-    facts.view.obstacle?.kind === 'finding'
-      ? problemsWith(facts, 'canary', 'resources')
-      : problemsWith(facts, 'canary').filter(
-          ({ figure }) => (figure?.value ?? 0) * SECOND >= graceMs
-        )
+  const problems = waitOfKind(facts.view.waits, 'finding')
+    ? problemsWith(facts, 'canary', 'resources')
+    : problemsWith(facts, 'canary').filter(({ figure }) => (figure?.value ?? 0) * SECOND >= graceMs)
   const [first] = problems
   if (first === undefined) return null
   const names = namesOf(problems.flatMap(({ kind, node }) => (kind === first.kind && node) || []))
@@ -157,7 +159,7 @@ function finding(facts: OutlookFacts): Need | null {
 }
 
 function approval(facts: OutlookFacts): Need | null {
-  if (facts.view.obstacle?.kind !== 'widen') return null
+  if (!waitOfKind(facts.view.waits, 'widen')) return null
   const text = 'its rollout needs an approval before more nodes install it'
   return { cause: 'approval', text, remedies: [widen(facts, 'to go on'), abort(facts)] }
 }
@@ -195,7 +197,7 @@ function blockedGroup({ nodes, problems, release }: OutlookFacts): Need | null {
 function awaitedOperators(facts: OutlookFacts): readonly OutlookNode[] {
   const { view, nodes, release } = facts
   const canaries = heldCanaries(facts)
-  if (canaries.length > 0 && view.awaitedNodes?.action === 'retry') return canaries
+  if (canaries.length > 0 && awaitedRetry(facts) !== null) return canaries
   if (view.good > 0 || nodes.some((node) => node.release === release)) return []
   return canaries.length > 0 && nodes.every(awaitsOperator)
     ? canaries
@@ -230,8 +232,9 @@ function stall(facts: OutlookFacts): Need | null {
     return { cause: 'failed', text: failedText(facts), remedies }
   }
   const goOn = widen(facts, 'to go on without a result')
-  if (view.obstacle?.kind === 'unpassed') {
-    const text = `the members ${nameListed(facts, view.obstacle.nodes)} have started it, and none has passed`
+  const unpassed = waitOfKind(view.waits, 'unpassed')
+  if (unpassed !== undefined) {
+    const text = `the members ${nameListed(facts, unpassed.nodes)} have started it, and none has passed`
     return { cause: 'unpassed', text, remedies: [showNodes, stop, goOn] }
   }
   const rise = awaitedRise(facts)

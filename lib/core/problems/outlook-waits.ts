@@ -2,6 +2,7 @@
 import { isBusy } from '../cutover/guard/wait-text.ts'
 import type { NodeFacts } from './facts.ts'
 import {
+  awaitedRetry,
   awaitsOperator,
   heldBy,
   heldCanaries,
@@ -12,6 +13,8 @@ import {
   type OutlookFacts
 } from './outlook-facts.ts'
 import type { WaitCause } from './types.ts'
+import { waitOfKind } from '../rollout/state/wait.ts'
+import { describeWait } from '../rollout/state/wait-text.ts'
 
 interface Wait {
   readonly cause: WaitCause
@@ -22,11 +25,18 @@ const waitFor = (cause: WaitCause, what: string): Wait => ({ cause, text: `it wa
 
 export function findWait(facts: OutlookFacts): Wait {
   const { state, view, awaitedMembers } = facts
-  const { obstacle } = view
   if (state === 'unknown') return waitFor('answer', 'a node to answer')
   if (state === 'pending-halt') return waitFor('verdict', 'the nodes to agree to stop it')
-  if (obstacle?.kind === 'condition')
-    return { cause: 'condition', text: `it has to wait (${obstacle.text})` }
+  const condition = waitOfKind(
+    view.waits,
+    'brake',
+    'condition',
+    'pool-full',
+    'start-time',
+    'end-time'
+  )
+  if (condition !== undefined && view.isLastStep !== true)
+    return { cause: 'condition', text: `it has to wait (${describeWait(condition)})` }
   if (facts.isPlanned) return waitFor('planned', 'its planned switch, such as at a block height')
   const held = heldCanaries(facts)
   if (held.length > 0)
@@ -38,7 +48,8 @@ export function findWait(facts: OutlookFacts): Wait {
   if (retry !== null) return retry
   const rise = awaitedRise(facts)
   if (rise !== null) return waitFor('reading', `${rise.name} to rise on ${rise.node}`)
-  if (obstacle?.kind === 'unpassed' || obstacle?.kind === 'finding') {
+  const obstacle = waitOfKind(view.waits, 'finding', 'unpassed')
+  if (obstacle !== undefined) {
     const names = nameListed(facts, obstacle.nodes)
     const some = obstacle.kind === 'unpassed' && obstacle.nodes.count > 1 ? 'one of ' : ''
     return waitFor('unpassed', `${some}${names} to pass it, before more nodes install it`)
@@ -63,8 +74,8 @@ export function awaitedRise({ nodes, release }: OutlookFacts) {
 function findRetry(facts: OutlookFacts): Wait | null {
   const doubting = problemsWith(facts, 'regression').map(({ node }) => node?.key)
   const nodes = facts.nodes.filter((node) => doubting.includes(node.key) && !awaitsOperator(node))
-  const { awaitedNodes } = facts.view
-  const names = awaitedNodes?.action === 'retry' ? nameListed(facts, awaitedNodes) : namesOf(nodes)
+  const retrying = awaitedRetry(facts)
+  const names = retrying ? nameListed(facts, retrying) : namesOf(nodes)
   return names === '' ? null : waitFor('verdict', `${names} to find out whether it is at fault`)
 }
 
@@ -86,9 +97,8 @@ const steps = {
 
 function describeNextStep(facts: OutlookFacts): string {
   const { state, view, nodes } = facts
-  const { awaitedNodes, canaries } = view
-  if (awaitedNodes !== undefined)
-    return `${nameListed(facts, awaitedNodes)} to ${steps[awaitedNodes.action]}`
+  const { next, canaries } = view
+  if (next?.kind === 'nodes') return `${nameListed(facts, next.nodes)} to ${steps[next.action]}`
   if (nodes.length === 0) return 'a node to connect'
   if (state === 'installing') return 'the nodes to install it'
   if (state === 'shadow') return 'a node to test it without traffic'

@@ -9,6 +9,7 @@ import { findNeed } from './outlook-needs.ts'
 import { findWait } from './outlook-waits.ts'
 import { remedy, type Remedy } from './remedy.ts'
 import type { Outlook } from './types.ts'
+import { waitOfKind } from '../rollout/state/wait.ts'
 
 /** In these states nothing is left to wait for, or to do. */
 const endedStates = new Set(['completed', 'aborted', 'ended', 'no rollout', 'none'])
@@ -58,8 +59,7 @@ function isSuspected(facts: OutlookFacts): boolean {
     view.failures > 0 ||
     // A `resume` discards the failures that it has followed.
     (view.resume > 0 && view.good === 0) ||
-    view.obstacle?.kind === 'finding' ||
-    view.obstacle?.kind === 'unpassed' ||
+    waitOfKind(view.waits, 'finding', 'unpassed') !== undefined ||
     nodes.some((node) => node.target === release && hasLeftIt(node)) ||
     facts.problems.some((one) => one.release === release && one.kind !== 'check')
   )

@@ -10,7 +10,7 @@ import type { Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import type { Phase } from '../../core/rollout/state/memory.ts'
-import { describeAwaitedNodes } from '../../core/rollout/state/node-names.ts'
+import { listNodes } from '../../core/rollout/state/node-names.ts'
 import { describeReason } from '../../core/records/describe-reason.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { describeRates } from './node-rows.ts'
@@ -18,6 +18,8 @@ import { awaitsPlannedSwitch, describePlannedWait } from './planned-switch.ts'
 import { countGroups } from '../members/count-groups.ts'
 import { undecidedMembers } from './undecided-members.ts'
 import type { Clause, NodeList, NodeRow, RolloutSummary } from './types.ts'
+import { describeWait, describeWaits } from '../../core/rollout/state/wait-text.ts'
+import { waitOfKind } from '../../core/rollout/state/wait.ts'
 
 /**
  * `installing` and `failed` apply to first installs, which have no stages. A `failing`
@@ -320,8 +322,9 @@ export function haltEvidence(view: RolloutView, shadows: ApprovalsView['shadows'
   const nodes = pluralize(view.canaries, 'canary', 'canaries') + baseline
   if (view.failures > 0) return `${pluralize(view.failures, 'failure')} in ${nodes}`
   if (shadows !== null && shadows.failed > 0) return pluralize(shadows.failed, 'failed shadow run')
-  if (view.obstacle?.kind === 'lost')
-    return `${view.obstacle.nodes.count} canaries stopped answering after they installed it`
+  const lost = waitOfKind(view.waits, 'lost')
+  if (lost !== undefined)
+    return `${lost.nodes.count} canaries stopped answering after they installed it`
   if (view.canaries > 0 && !view.small) return `worse metrics in ${nodes}`
   if (view.canaries > 1 && view.good === 0) return `no result from ${nodes}`
   return 'its reports have not been received'
@@ -368,7 +371,10 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   if (state === 'failed') return verdict(`${label} ${failure ?? 'failed'}`)
   if (nodes.length === 0) return verdict(`${label} is published, but no node has reported yet`)
   if (state === 'rejected')
-    return verdict(`${label} was rejected: ${view.reasons[0] ?? 'it lost its vote'}`, remaining)
+    return verdict(
+      `${label} was rejected: ${describeWaits(view.waits)[0] ?? 'it lost its vote'}`,
+      remaining
+    )
   if (lacksMembers(rollout)) {
     return verdict(`${label} cannot advance because no member can report: nodes need an invite`)
   }
@@ -401,26 +407,25 @@ function delayClauses(
   state: RolloutState,
   failure: string | null
 ): readonly Clause[] {
-  const { reasons, remedy = null, hasResourceHold, awaited = null, awaitedNodes } = rollout.view
+  const { waits, next } = rollout.view
   const cause =
     failure === null ? describeNodes('it cannot run on', blockingNodes(rollout)) : `it ${failure}`
-  if (cause !== null) return [...clauses('note', cause), ...clauses('advice', remedy)]
-  const hasCommands =
-    remedy !== null || hasResourceHold || rollout.view.obstacle?.kind === 'unpassed'
-  const own = clauses(hasCommands ? 'advice' : 'note', reasons.join('; '))
+  if (cause !== null) return clauses('note', cause)
+  const own = clauses('note', describeWaits(waits).join('; '))
   if (own.length > 0 && (rollout.isSuspended === true || state === 'failing')) return own
   const held = state === 'hold' ? describeNodes('it waits for', heldNodes(rollout)) : null
   const members = awaitedMembers(rollout)
   const limited = members && `under handover.maxUnavailable, it waits for ${members}`
   const retry = state === 'pending-halt' ? null : describeRetry(rollout)
   const obstacle = held ?? retry ?? limited
+  const awaitedNodes = next?.kind === 'nodes' ? next : undefined
   // Nodes that had withdrawn go on before their reports show that.
   if (state === 'filling' && rollout.view.phase === 'stalled' && awaitedNodes?.action === 'recover')
     return clauses('note', obstacle)
   if (obstacle !== null || awaitedNodes === undefined)
-    return [...own, ...clauses('note', obstacle ?? awaited)]
+    return [...own, ...clauses('note', obstacle ?? (next && describeWait(next)))]
   const isTurn = awaitedNodes.action === 'upgrade' || awaitedNodes.action === 'report'
-  const text = describeAwaitedNodes(awaitedNodes, namedMax)
+  const text = describeWait(awaitedNodes, (nodes) => listNodes(nodes, namedMax))
   return [...own, ...clauses(isTurn ? 'awaited' : 'note', text)]
 }
 
@@ -465,7 +470,8 @@ function describeCaveats({ nodes, release, view }: ObservedRollout): readonly (s
     const affected = nodes.filter((node) => node.release === release && node.reason?.code === code)
     const [first] = affected
     // The rollout's own reasons quote such a hold.
-    if (!first?.reason || (code === analysisCodes.hold && view.hasResourceHold)) return null
+    if (!first?.reason || (code === analysisCodes.hold && waitOfKind(view.waits, 'finding')))
+      return null
     const more = affected.length === 1 ? '' : ` and ${pluralize(affected.length - 1, 'other node')}`
     return `on ${first.name}${more}, ${first.reason.text}`
   }

@@ -3,6 +3,7 @@ import { MINUTE } from '../../core/base/units.ts'
 import type { ShadowSummary } from '../../core/evidence/preflight/shadow-results.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import type { Phase } from '../../core/rollout/state/memory.ts'
+import type { Wait } from '../../core/rollout/state/wait.ts'
 
 /** How a rollout ended; `unfinished` if it reached the simulation's time limit. */
 export type SimulationEnding = 'halted' | 'completed' | 'stalled' | 'unfinished'
@@ -21,9 +22,7 @@ export interface PhaseSnapshot extends FleetCounts {
   readonly controlsFailed: number
   /** The e-value for "worse than tolerated": 10 holds the rollout and 100 halts it. */
   readonly e: number
-  readonly reasons: readonly string[]
-  /** The commands that end a hold, which `reasons` has too. */
-  readonly remedy?: string
+  readonly waits: readonly Wait[]
 }
 
 /** The result of one simulation run. */
@@ -110,7 +109,6 @@ export function toPhaseSnapshot(
     treatedFailed: view.failures,
     controlsFailed: view.controlsFailed,
     e: view.e,
-    reasons: view.reasons,
-    ...(view.remedy !== undefined && { remedy: view.remedy })
+    waits: view.waits
   }
 }

@@ -17,7 +17,7 @@ export const outlookMutants: Readonly<Record<string, Mutant>> = {
   ),
   'pause-goes-on': mutant('a paused rollout is said to go on by itself', [
     `${problems}/outlook-needs.js`,
-    "obstacle?.kind === 'pause'",
+    "waitOfKind(view.waits, 'pause')",
     'false'
   ]),
   'held-canary-goes-on': mutant('the outlook ignores that an operator holds the canary back', [

@@ -163,10 +163,6 @@ export const ruleTests: Readonly<Record<keyof Rules, readonly [file: string, tit
     'unit/core/rollout/intermittent-plan',
     'worse metrics hold the rollout, and a widen accepts them'
   ],
-  holdsOnResourceUse: [
-    'unit/core/rollout/mode-rules',
-    'a rise in resource use is a reason to hold servers, but not installations'
-  ],
   holdDelaysFirstInstall: [
     'unit/core/rollout/mode-rules',
     'a new installation does not take a release that a report holds, however old it is'

@@ -5,13 +5,14 @@ import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
 import type { Decision } from '../../../lib/core/rollout/state/decision.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { assignedNodes } from '../../../lib/core/rollout/progress/stage-size.ts'
-import { toShortZ32 } from '../../../lib/core/trust/z32.ts'
+import { toShortZ32, toZ32 } from '../../../lib/core/trust/z32.ts'
 import {
   SimulatedFleet,
   type SimulatedNode,
   type SimulatedFleetOptions
 } from '../../support/core/rollout/simulated-fleet.ts'
 import { longTimeout } from '../../support/publisher/simulation.ts'
+import { waitOfKind } from '../../../lib/core/rollout/state/wait.ts'
 
 /** A counted fleet that publishes releases with the default plan for its size. */
 class Fleet extends SimulatedFleet {
@@ -63,7 +64,8 @@ class Fleet extends SimulatedFleet {
 
   /** Whether the status names a node as awaited. */
   awaits({ key }: SimulatedNode): boolean {
-    return this.view.awaited?.includes(toShortZ32(key)) ?? false
+    const { next } = this.view
+    return next?.kind === 'nodes' && next.nodes.keys.includes(toZ32(key))
   }
 }
 
@@ -95,7 +97,7 @@ test('a node retired during a small plan is named and does not block the next re
   retire([last])
   const next = fleet.publish()
   fleet.run(30 * MINUTE)
-  t.ok(fleet.awaits(last), fleet.view.awaited ?? '')
+  t.ok(fleet.awaits(last), JSON.stringify(fleet.view.next))
   t.ok(fleet.starts(next, 45 * MINUTE), 'it starts after the usual hour')
 })
 
@@ -146,7 +148,7 @@ for (const nodes of [60, 200]) {
     const stage = fleet.inStage(release, 1)
     retire(stage)
     fleet.run(2 * MINUTE)
-    t.ok(fleet.awaits(stage[0]!), fleet.view.awaited ?? '')
+    t.ok(fleet.awaits(stage[0]!), JSON.stringify(fleet.view.next))
     t.ok(fleet.starts(release, 10 * MINUTE))
     t.is(fleet.view.stage, 2)
   })
@@ -252,7 +254,7 @@ test('a staged plan does not widen after its only canary failed', longTimeout, (
   fleet.run(HOUR)
   t.is(fleet.tried(release).length, 1)
   t.is(fleet.view.phase, 'stalled')
-  t.ok(fleet.view.reasons.includes('no node has reported success'))
+  t.ok(waitOfKind(fleet.view.waits, 'success'))
 })
 
 test('a first stage whose two nodes both fail halts a staged plan', longTimeout, (t) => {
@@ -287,5 +289,5 @@ test('a staged plan without a good report never completes, even if widened', lon
   fleet.control(release, { action: 'widen', stage: 5 })
   t.ok(fleet.within(3 * HOUR, () => fleet.view.phase === 'stalled'))
   t.is(fleet.view.stage, 5)
-  t.ok(fleet.view.reasons.includes('no node has reported success'))
+  t.ok(waitOfKind(fleet.view.waits, 'success'))
 })

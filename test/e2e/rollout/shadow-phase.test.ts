@@ -9,6 +9,7 @@ import {
   type SimulatedNode,
   type SimulatedFleetOptions
 } from '../../support/core/rollout/simulated-fleet.ts'
+import { waitOfKind } from '../../../lib/core/rollout/state/wait.ts'
 
 type ShadowResult = 'ok' | 'fail' | 'unable'
 
@@ -121,8 +122,8 @@ test('S115 the rollout stalls after two solo canaries fail or go silent', (t) =>
     fleet.run(4 * HOUR)
     t.is(tries(fleet), 2, 'only two nodes tried it')
     t.is(phaseOf(fleet.nodes[0]), 'stalled')
-    const reasons = fleet.nodes[0]?.decision?.view.reasons ?? []
-    t.ok(reasons.some((reason) => reason.startsWith('2 solo canaries upgraded')))
+    const waits = fleet.nodes[0]?.decision?.view.waits ?? []
+    t.is(waitOfKind(waits, 'solo-canaries-lost')?.count, 2)
   }
 })
 

@@ -10,6 +10,7 @@ import {
   type SimulatedNode,
   type SimulatedFleetOptions
 } from '../../support/core/rollout/simulated-fleet.ts'
+import { waitOfKind } from '../../../lib/core/rollout/state/wait.ts'
 
 const plans = {
   small: { plan: 'small', stages: undefined },
@@ -75,8 +76,8 @@ for (const [plan, nodes] of shapes) {
     const fleet = new Fleet({ nodes }, plan, { fillWithin: '1h' })
     fleet.breakHosts()
     // The first stage of three nodes is empty, and bakes nevertheless.
-    const { phase, reasons } = fleet.after(plan === 'staged' && nodes === 3 ? HOUR : MINUTE)
-    t.alike([phase, reasons[0]?.startsWith('it cannot run on ')], ['stalled', true])
+    const { phase, waits } = fleet.after(plan === 'staged' && nodes === 3 ? HOUR : MINUTE)
+    t.alike([phase, waits[0]?.kind], ['stalled', 'cannot-run'])
     t.is(fleet.after(2 * HOUR).phase, 'stalled')
     fleet.repairHosts()
     t.is(fleet.after(2 * HOUR).phase, 'completed')
@@ -131,7 +132,7 @@ test('a small plan stalls if its only canary or its retry is never heard of agai
     fleet.run(10 * SECOND)
     node!.mute = true
     t.is(fleet.after(10 * MINUTE).phase, 'filling')
-    t.alike(fleet.after(DAY).reasons[0], 'no result from this node')
+    t.alike(waitOfKind(fleet.after(DAY).waits, 'overdue')?.nodes.names, ['this node'])
   }
 })
 

@@ -39,6 +39,7 @@ import {
 import type { PublisherContext } from '../../../publisher/context.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
 import { openAuthority } from '../../../publisher/trust-store.ts'
+import { describeWaits } from '../../../core/rollout/state/wait-text.ts'
 
 const NODES_MAX = 1_000_000
 const FOLLOWERS_MAX = 100_000
@@ -186,7 +187,8 @@ function reportRun({ out }: CommandContext, result: SimulationResult, runs: numb
     lines
   )
   if (runs > 1) return
-  for (const moment of moments) out.result('moment', { ...moment }, null)
+  for (const { waits, ...moment } of moments)
+    out.result('moment', { ...moment, reasons: describeWaits(waits) }, null)
 }
 
 function readRequestRate({ flags, out }: CommandContext, policy: Policy): number {

@@ -17,13 +17,14 @@ import {
 import { haltEvidence } from '../../../publisher/fleet/rollout-state.ts'
 import { successText } from '../../shared/success-text.ts'
 import { planSummary } from './plan.ts'
+import { describeWaits } from '../../../core/rollout/state/wait-text.ts'
 
 /** A rollout for `--json`. */
 export function rolloutData(row: ChannelStatus) {
   const { channel, release, view, nodes, running } = row
   const { body, id } = release
   const { shadows, votes, endorsement } = row.approvals
-  const { phase, stage, stages, widthPpm, canaries, controls, failures, good, e, reasons } = view
+  const { phase, stage, stages, widthPpm, canaries, controls, failures, good, e, waits } = view
   return {
     channel,
     release: id,
@@ -49,7 +50,7 @@ export function rolloutData(row: ChannelStatus) {
     unmeasured: view.unmeasured ?? 0,
     evidence: e,
     verdict: view.reading.tag,
-    reasons: [...reasons],
+    reasons: [...describeWaits(waits)],
     queued: [...view.queued],
     brakes: brakesData(row),
     braked: row.brakes.acts,
@@ -143,8 +144,8 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
   if (row.attestNeed > 0) {
     parts.push(`${organisationsOf(row).length} of ${row.attestNeed} organisations attest`)
   }
-  const reasons =
-    isPlanned || view.reasons.length === 0 ? '' : `  (${escapeText(view.reasons.join('; '))})`
+  const waits = escapeText(describeWaits(view.waits).join('; '))
+  const reasons = isPlanned || waits === '' ? '' : `  (${waits})`
   return [parts.join('  ') + reasons, ...details]
 }
 

@@ -6,6 +6,8 @@ import type { PhaseSnapshot, SimulationResult } from '../../../publisher/sim/res
 import type { SimulationSummary } from '../../../publisher/sim/summary.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
+import { describeWait, describeWaits } from '../../../core/rollout/state/wait-text.ts'
+import type { Wait } from '../../../core/rollout/state/wait.ts'
 
 /** Describes how a run ended: `halted in stage 1 of 18 after 4.1 h`. */
 export function formatEnding({
@@ -52,33 +54,27 @@ export function finalStateLine({ ending, upgraded, nodes }: SimulationResult): s
 export function unfinishedReasonLines(result: SimulationResult): readonly string[] {
   const { ending } = result
   if (ending === 'halted' || ending === 'completed') return []
-  const reasons = lastReasons(result)
+  const reasons = describeWaits(lastWaits(result))
   const lines = reasons.length === 0 ? [] : [`why: ${reasons.join('; ')}`]
   if (ending !== 'stalled') return lines
   const widen = result.stages > 1 || result.isBlocked ? 'widen advances it, ' : ''
   return [...lines, `next steps: resume measures again, ${widen}abort ends it`]
 }
 
-/** Lists the reasons runs stalled, most frequent first. */
+/** Lists the reasons runs stalled, most frequent first, each with the figures of its first run. */
 export function stallLines(results: readonly SimulationResult[]): readonly string[] {
-  const counts = new Map<string, number>()
-  for (const result of results) {
-    if (result.ending !== 'stalled') continue
-    // Group reasons that differ only in numbers.
-    for (const reason of lastReasons(result)) {
-      // oxlint-disable-next-line messages/no-matching -- It masks digits, whatever the words are.
-      const kind = reason.replaceAll(/\d+/g, 'n')
-      counts.set(kind, (counts.get(kind) ?? 0) + 1)
-    }
+  const kinds = new Map<Wait['kind'], { readonly first: Wait; readonly count: number }>()
+  for (const wait of results.filter(({ ending }) => ending === 'stalled').flatMap(lastWaits)) {
+    const { first = wait, count = 0 } = kinds.get(wait.kind) ?? {}
+    kinds.set(wait.kind, { first, count: count + 1 })
   }
-  const all = [...counts].toSorted(([, a], [, b]) => b - a)
-  return all.map(([reason, count]) => `stalled, ${count} of ${results.length}: ${reason}`)
+  return [...kinds.values()]
+    .toSorted((a, b) => b.count - a.count)
+    .map(({ first, count }) => `stalled, ${count} of ${results.length}: ${describeWait(first)}`)
 }
 
-function lastReasons({ moments }: SimulationResult): readonly string[] {
-  const last = moments.findLast(({ reasons }) => reasons.length > 0)
-  // The commands would name a release that does not exist.
-  return last?.reasons.filter((reason) => reason !== last.remedy) ?? []
+function lastWaits({ moments }: SimulationResult): readonly Wait[] {
+  return moments.findLast(({ waits }) => waits.length > 0)?.waits ?? []
 }
 
 /** Legend for the E column. */

@@ -1,6 +1,6 @@
 /** Checks of signed state that can block a release: trust, quorum, controls and attestations. */
 import type { Code } from '../../base/error-codes.ts'
-import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
+import { HOUR } from '../../base/units.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { ROLE } from '../../records/authority/roles.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
@@ -12,6 +12,7 @@ import { checkVotes } from './vote-result.ts'
 import type { ReleaseAuthorization } from '../state/release-facts.ts'
 import type { CheckOutcome } from '../state/check-outcome.ts'
 import { artifactIndex } from '../../records/authority/platforms.ts'
+import { formatTimeSpan } from '../../base/quantities.ts'
 
 /** The inputs of the checks at one point in time. */
 export interface AuthorityCheckInput {
@@ -221,12 +222,4 @@ function unmet(code: Code, text: string): CheckOutcome {
 
 function ageText(ageMs: number | null): string {
   return ageMs === null ? 'no beacon received yet' : `no beacon for ${formatTimeSpan(ageMs)}`
-}
-
-/** Formats a duration with at most its two largest units. */
-export function formatTimeSpan(ms: number): string {
-  if (ms < MINUTE) return `${Math.ceil(ms / SECOND)} s`
-  if (ms < HOUR) return `${Math.floor(ms / MINUTE)} min`
-  if (ms < DAY) return `${Math.floor(ms / HOUR)} h ${Math.floor((ms % HOUR) / MINUTE)} min`
-  return `${Math.floor(ms / DAY)} d ${Math.floor((ms % DAY) / HOUR)} h`
 }

@@ -1,6 +1,6 @@
 /** Evaluates the conditions for installing a release, which `ota-node why` lists. */
 import { equal } from '../../base/bytes.ts'
-import { exposureReasons } from '../progress/exposure.ts'
+import { exposureWait } from '../progress/exposure.ts'
 import { firstPlaceBlock } from '../progress/first-place.ts'
 import { analysisBlock } from '../progress/own-analysis.ts'
 import { runAuthorityChecks } from '../approval/authority-checks.ts'
@@ -12,7 +12,7 @@ import { evidenceToHold } from '../stages/hold-reasons.ts'
 import {
   authorityCheckInput,
   stageByWeight,
-  suspensionReason,
+  findSuspension,
   type RolloutContext
 } from '../progress/context.ts'
 import { shadowText } from '../stages/shadow-phase.ts'
@@ -29,6 +29,7 @@ import { result, type CheckOutcome } from '../state/check-outcome.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
 import { aboutToHaltText, type Turn, manualText } from './turn.ts'
 import { sentences } from '../../records/released-sentences.ts'
+import { describeWait, describeWaits } from '../state/wait-text.ts'
 
 /**
  * Why a release is to be installed: in its rollout, as a first install, to catch up after its
@@ -197,7 +198,8 @@ function fleetConditions(
   if (turn === null) return { ready }
   if (mode === 'by-hand') {
     const out = result(true, manualText)
-    const reason = suspensionReason(context) ?? aboutToHaltText
+    const suspension = findSuspension(context)
+    const reason = suspension ? describeWait(suspension) : aboutToHaltText
     const gate = turn.ground === null ? result(false, reason) : out
     return { place: out, shadow: out, gate, jitter: out, ready }
   }
@@ -215,25 +217,20 @@ function liveConditions(context: RolloutContext, run: Run, turn: Turn): Conditio
   const { ground, awaits } = turn
   const hasEvidence = ground === null && facts.rollout.rules.hasBaseline
   const evidence = hasEvidence ? evidenceToHold(context, run) : []
-  const exposure = ground === null ? exposureReasons(context, run) : []
-  const reasons = [...suspensionReasons(context), ...evidence, ...exposure]
+  const exposure = ground === null ? exposureWait(context, run) : null
+  const waits = [findSuspension(context), ...evidence, exposure].filter((wait) => wait !== null)
   const isStopped = ['pending-halt', 'halted', 'stalled', 'ended'].includes(run.phase)
-  const isOpen = awaits !== 'rollout' && awaits !== 'exposure' && reasons.length === 0 && !isStopped
+  const isOpen = awaits !== 'rollout' && awaits !== 'exposure' && waits.length === 0 && !isStopped
   const isTesting = run.phase === 'shadow' || (run.staged.solo && awaits === 'place')
   const isNow = includesId(facts.id, input.self.appliedNow)
   return {
     place: result(awaits !== 'place' && awaits !== 'group', turn.text()),
     shadow: result(awaits !== 'solo-canary' && (isNow || !isTesting), shadowText(context, run)),
-    gate: result(ground !== null || isOpen, [run.phase, ...reasons].join(': '))
+    gate: result(ground !== null || isOpen, [run.phase, ...describeWaits(waits)].join(': '))
   }
 }
 
 function delayCondition(context: RolloutContext, run: Run | null, turn: Turn): CheckOutcome {
   if (!isOwnDelayOver(context, run)) return result(false, 'local random delay')
   return turn.delay ?? result(turn.awaits !== 'delay', 'random delay')
-}
-
-function suspensionReasons(context: RolloutContext): readonly string[] {
-  const reason = suspensionReason(context)
-  return reason === null ? [] : [reason]
 }

@@ -15,7 +15,12 @@ import { completionDateMs } from '../outcome/completion-date.ts'
 import { isHalted } from '../outcome/outcome.ts'
 import { runsNewerRelease } from '../outcome/release-queue.ts'
 import { countSpreadMs } from '../plan/follower-spread.ts'
-import { suspensionCause, type RolloutContext, type RolloutPosition } from '../progress/context.ts'
+import {
+  findSuspension,
+  isManual,
+  type RolloutContext,
+  type RolloutPosition
+} from '../progress/context.ts'
 import type { Place } from '../stages/upgrade-turn.ts'
 import { findBrokenNodes } from '../progress/broken-nodes.ts'
 import { mayHaveMembers, returnSyncMs } from '../progress/may-have-members.ts'
@@ -156,7 +161,7 @@ function updateDelay(
 /** An operator's own hold or window frees only one follower, so the delay passes during those. */
 function couldUpgrade(context: RolloutContext, run: Run | null, query: TurnQuery): boolean {
   const turn = evaluateTurn(context, query.place, query.position)
-  if (turn.ground === null || suspensionCause(context)?.isManual === true) return false
+  if (turn.ground === null || isManual(findSuspension(context))) return false
   // The members' reports call for a halt, which has yet to be confirmed.
   if (rulesOf(context).haltsAfterCompletion && (run?.crossedMs ?? null) !== null) return false
   const results = evaluateConditions(context, { mode: query.mode, turn, run, behind: null })

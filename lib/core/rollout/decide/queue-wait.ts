@@ -2,9 +2,12 @@ import { toHex } from '../../base/bytes.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
 import { ampleTraffic, minPlanDurationMs, stepDurationsMs } from '../plan/duration.ts'
-import { formatTimeSpan, type AuthorityCheckInput } from '../approval/authority-checks.ts'
+import { type AuthorityCheckInput } from '../approval/authority-checks.ts'
 import type { RolloutMemory, Run } from '../state/memory.ts'
 import { planRules, networkRules } from '../../evidence/modes.ts'
+import { describeWait } from '../state/wait-text.ts'
+import type { Wait } from '../state/wait.ts'
+import { formatTimeSpan } from '../../base/quantities.ts'
 
 type Fleet = Pick<AuthorityCheckInput, 'pool' | 'nowMs'>
 
@@ -13,14 +16,14 @@ export function describeQueueWait(
   { id, body }: KnownRelease,
   { runs }: RolloutMemory,
   fleet: Fleet,
-  awaited: string | null = null
+  awaited: Wait | null = null
 ): string {
   const name = body.label || toShortZ32(id)
   const run = runs[toHex(id)]
   if (run === undefined) return `queued behind ${name}`
   const leftMs = minRemainingMs(body.policy, run, fleet)
   const wait = leftMs > 0 ? ` for at least ${formatTimeSpan(leftMs)}` : ''
-  return `queued behind ${name}${wait}${awaited === null ? '' : `; ${awaited}`}`
+  return `queued behind ${name}${wait}${awaited === null ? '' : `; ${describeWait(awaited)}`}`
 }
 
 /** The minimum remaining time of a rollout: its bake times, excluding the time to fill stages. */

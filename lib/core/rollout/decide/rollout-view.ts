@@ -2,26 +2,29 @@ import { PPM } from '../../base/units.ts'
 import { toE } from '../../evidence/fixed-point.ts'
 import { evaluateGate } from '../gate/evaluate.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
-import type { RolloutContext } from '../progress/context.ts'
+import { findSuspension, stageAt, type RolloutContext } from '../progress/context.ts'
 import { NextWakeup } from '../state/wakeup.ts'
-import { awaitedText, findAwaited } from '../stages/blocked-rollout.ts'
+import { findAwaited } from '../stages/blocked-rollout.ts'
 import { channelMembers } from '../state/channel-members.ts'
-import { isRejection } from '../state/failure-text.ts'
-import { smallReasons } from '../stages/small-plan.ts'
+import { isRejection } from '../state/rejections.ts'
+import { smallPlanWaits } from '../stages/small-plan.ts'
 import { hasSucceeded, smallPlanProgress } from '../progress/small-plan-progress.ts'
-import { reasonsToHold, reasonsToWait } from '../stages/hold-reasons.ts'
-import { stallReason } from '../stages/stall.ts'
+import { evidenceToHold, missingEvidence } from '../stages/hold-reasons.ts'
+import { findStall } from '../stages/stall.ts'
 import type { RolloutView } from '../state/decision.ts'
 import type { DecideInput } from '../state/input.ts'
 import { isUnderWay, type Run } from '../state/memory.ts'
 import { intermittentProgress } from '../outcome/intermittent-progress.ts'
-import { awaitsSigners, holdRemedy } from '../stages/open-hold.ts'
+import { awaitsSigners, waysOutOfHold } from '../stages/open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { hasFailedShadows } from '../stages/shadow-phase.ts'
-import { exposureReasons } from '../progress/exposure.ts'
-import { findObstacle } from './obstacle.ts'
-import { resourceHolders } from '../progress/resource-hold.ts'
-import { intermittentRemedy } from '../stages/intermittent-plan.ts'
+import { exposureWait } from '../progress/exposure.ts'
+import { findingWait } from '../progress/resource-hold.ts'
+import { intermittentHold } from '../stages/intermittent-plan.ts'
+import { lostCanaries } from '../stages/lost-canaries.ts'
+import { namedNodes } from '../state/node-names.ts'
+import { waitOfKind, type Wait } from '../state/wait.ts'
+import { describeWaits } from '../state/wait-text.ts'
 
 /** Summarizes the live or most recent rollout for `status` and `watch`. */
 export function buildRolloutView(
@@ -42,7 +45,8 @@ export function buildRolloutView(
   const { progress } = rollout.rules
   const small = progress === 'by-node'
   const context = { input, facts: live, wakeup: new NextWakeup(input.nowMs) }
-  const stall = stallReason(context, run)
+  const stall = findStall(context, run)
+  const waits = findWaits(context, run, stall)
   const good = small
     ? input.pool.reporters(live.hex).filter(hasSucceeded).length
     : progress === 'by-reports'
@@ -70,47 +74,61 @@ export function buildRolloutView(
     members,
     e: toE(evaluateGate(aggregate, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),
-    ...explanation(context, run, stall),
+    waits,
+    reasons: describeWaits(waits),
+    next: findAwaited(context, run),
+    ...(isLastStep(context, run) && { isLastStep: true }),
+    ...(needsSigners(context, run) && { needsSigners: true }),
     queued: queued.map(({ id }) => id)
   }
 }
 
-type Explanation = Pick<
-  RolloutView,
-  | 'reasons'
-  | 'remedy'
-  | 'obstacle'
-  | 'hasResourceHold'
-  | 'needsSigners'
-  | 'awaited'
-  | 'awaitedNodes'
->
+/** All that keeps the rollout from advancing, one of each kind. */
+function findWaits(context: RolloutContext, run: Run, stall: Wait | null): readonly Wait[] {
+  const waits = [
+    stall,
+    ...(rulesOf(context).progress === 'by-node'
+      ? smallPlanWaits(context, run)
+      : stageWaits(context, run)),
+    exposureWait(context, run),
+    signersWait(context, run)
+  ].filter((wait) => wait !== null)
+  return waits.filter((wait) => wait.kind === 'over-limit' || waitOfKind(waits, wait.kind) === wait)
+}
 
-/** Why the rollout does not advance, and what ends that. */
-function explanation(context: RolloutContext, run: Run, stall: string | null): Explanation {
-  const isBlocked = needsSigners(context, run)
-  const causes = [...blockingReasons(context, run), ...exposureReasons(context, run)]
-  const isByReports = rulesOf(context).progress === 'by-reports'
-  const hasQueue = isBlocked && rulesOf(context).progress === 'by-node'
-  const queue = hasQueue ? smallPlanProgress(context, run) : null
-  const added = isBlocked && !isByReports ? [holdRemedy(context, run.stage, queue)] : []
-  // A plan that advances by reports has the remedy within its reason.
-  const [remedy = null] = isByReports && causes.length > 0 ? [intermittentRemedy(context)] : added
-  const own = [...causes, ...added]
-  const reasons = stall === null ? own : [...new Set([stall, ...own])]
-  const awaited = findAwaited(context, run)
-  const obstacle = findObstacle(context, run, isBlocked || remedy !== null)
-  const { progress, holdsOnResourceUse } = rulesOf(context)
-  const quotesHold = progress === 'by-node' || holdsOnResourceUse
-  return {
-    reasons,
-    ...(remedy !== null && { remedy }),
-    ...(obstacle !== null && { obstacle }),
-    ...(quotesHold && resourceHolders(context).length > 0 && { hasResourceHold: true }),
-    ...(isBlocked && { needsSigners: true }),
-    awaited: awaitedText(awaited),
-    ...(awaited !== null && typeof awaited !== 'string' && { awaitedNodes: awaited })
-  }
+function stageWaits(context: RolloutContext, run: Run): readonly (Wait | null)[] {
+  const { phase, stage } = run
+  const isHeld = phase === 'hold' || phase === 'stalled'
+  const lost = phase === 'halted' || phase === 'pending-halt' ? lostCanaries(context, run) : []
+  const endsIn = rulesOf(context).progress === 'by-reports' ? 'baking' : 'hold'
+  const needsWiden =
+    (phase === 'waiting' || phase === endsIn || phase === 'stalled') &&
+    stageAt(context, stage + 1)?.approve === 1 &&
+    context.facts.widenTo <= stage
+  return [
+    findSuspension(context),
+    ...evidenceToHold(context, run),
+    findingWait(context),
+    ...(isHeld ? missingEvidence(context, run) : []),
+    lost.length > 0 ? { kind: 'lost', nodes: namedNodes(context.input, lost) } : null,
+    needsWiden ? { kind: 'widen', stage: stage + 1 } : null
+  ]
+}
+
+function signersWait(context: RolloutContext, run: Run): Wait | null {
+  const { progress } = rulesOf(context)
+  const isHeld =
+    progress === 'by-reports' && isUnderWay(run) && intermittentHold(context).length > 0
+  if (!isHeld && !needsSigners(context, run)) return null
+  const queue = progress === 'by-node' ? smallPlanProgress(context, run) : null
+  const isRetried = queue !== null && run.phase === 'filling'
+  return { kind: 'signers', isRetried, ...waysOutOfHold(context, queue) }
+}
+
+function isLastStep(context: RolloutContext, run: Run): boolean {
+  if (rulesOf(context).progress !== 'by-node' || !isUnderWay(run)) return false
+  const { required, retrying, good, inFlight } = smallPlanProgress(context, run)
+  return required.length + retrying.length === 0 && good.length + inFlight.length > 0
 }
 
 /** Whether failures keep the next node of an open network from starting. */
@@ -121,13 +139,6 @@ function needsSigners(context: RolloutContext, run: Run): boolean {
   // A node that lies may never report its retry.
   const isQueue = rulesOf(context).progress === 'by-node'
   return isQueue ? smallPlanProgress(context, run).retrying.length > 0 : run.staged.solo
-}
-
-function blockingReasons(context: RolloutContext, run: Run): readonly string[] {
-  if (rulesOf(context).progress === 'by-node') return smallReasons(context, run)
-  const hard = reasonsToHold(context, run)
-  const isWaiting = run.phase === 'hold' || run.phase === 'stalled'
-  return isWaiting ? [...hard, ...reasonsToWait(context, run)] : hard
 }
 
 export const emptyView: RolloutView = {
@@ -146,6 +157,8 @@ export const emptyView: RolloutView = {
   members: 0,
   e: 1,
   reading: { tag: 'none', voters: 0 },
+  waits: [],
   reasons: [],
+  next: null,
   queued: []
 }

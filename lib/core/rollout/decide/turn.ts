@@ -13,7 +13,8 @@ import { runsNewerRelease } from '../outcome/release-queue.ts'
 import {
   isActive,
   rolloutPosition,
-  suspensionReason,
+  findSuspension,
+  isSuspended,
   type RolloutContext,
   type RolloutPosition
 } from '../progress/context.ts'
@@ -28,6 +29,7 @@ import { includesId, type DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import { channelReleases } from '../state/release-facts.ts'
 import { NextWakeup } from '../state/wakeup.ts'
+import { describeWait } from '../state/wait-text.ts'
 
 /** The switch rule's answer for one release, with the explanations for `why`. */
 export type Turn = Ruling & Pick<Place, 'text' | 'delay'>
@@ -77,7 +79,8 @@ export function findLostGround(input: DecideInput, release: Bytes): string | nul
   if (awaits === null) return null
   if (awaits === 'place') return 'waiting for the result of another canary'
   if (awaits === 'group' && group !== null) return group.text
-  return suspensionReason(context) ?? 'the rollout admits no further node for now'
+  const suspension = findSuspension(context)
+  return suspension ? describeWait(suspension) : 'the rollout admits no further node for now'
 }
 
 interface GroupNeed {
@@ -149,7 +152,7 @@ function rolloutStanding(context: RolloutContext, needsResult: () => boolean): R
   const { input, facts } = context
   const run = currentRun(context)
   const isOver = run?.phase === 'pending-halt' || rolloutStatus(input, facts) === 'ended'
-  if (isOver || suspensionReason(context) !== null) return 'closed'
+  if (isOver || isSuspended(context)) return 'closed'
   if (run === null || !isActive(run)) return 'idle'
   if (!facts.rollout.rules.hasBaseline || evidenceToHold(context, run).length === 0) return 'open'
   return needsResult() ? 'needs-result' : 'blocked'

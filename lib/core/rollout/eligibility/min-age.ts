@@ -2,11 +2,11 @@
  * `policy.minAge`: the time that an operator has to object to a release. It counts from when this
  * node first saw the release, so nothing that the signers write shortens it.
  */
-import { formatTimeSpan } from '../approval/authority-checks.ts'
 import type { RolloutContext } from '../progress/context.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
 import { includesId, type DecideInput } from '../state/input.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
+import { formatTimeSpan } from '../../base/quantities.ts'
 
 /**
  * A new server has no app to protect. One whose release is suspended has no `running` release

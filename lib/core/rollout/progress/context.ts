@@ -25,7 +25,6 @@ import { checkVotes, nextVoteChangeMs } from '../approval/vote-result.ts'
 import {
   checkAttestations,
   checkBrake,
-  formatTimeSpan,
   checkTrustState,
   type AuthorityCheckInput
 } from '../approval/authority-checks.ts'
@@ -44,6 +43,8 @@ import { rolloutStatus } from '../outcome/outcome.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
 import { networkRules } from '../../evidence/modes.ts'
 import { followsAllStages } from './responsibility.ts'
+import { isTrustExpired } from '../../trust/state/derive-state.ts'
+import type { Suspension } from '../state/wait.ts'
 
 /** One rollout as seen by one node at one point in time. */
 export interface RolloutContext {
@@ -204,58 +205,54 @@ export function authorityCheckInput(input: DecideInput): AuthorityCheckInput {
   return { trustState, pool, nowMs, clockSkewMs, platform: self.platform, attest: self.attest ?? 0 }
 }
 
-export interface SuspensionCause {
-  readonly text: string
-  /** True for a brake or pause. */
-  readonly isManual: boolean
-}
-
-/** Why the rollout is suspended, even mid-stage (brake, pause, trust, approvals, time), or null. */
-export function suspensionCause({ input, facts, wakeup }: RolloutContext): SuspensionCause | null {
-  if (facts.paused) return { text: 'paused by the signers', isManual: true }
+/** What suspends the rollout, even within a stage, or null. */
+export function findSuspension({ input, facts, wakeup }: RolloutContext): Suspension | null {
+  if (facts.paused) return { kind: 'pause' }
   const checkInput = authorityCheckInput(input)
   const brake = checkBrake(checkInput, facts)
-  if (!brake.ok) {
-    const { untilMs } = input.pool.brakes(facts.hex, input.nowMs)
-    if (untilMs !== null) wakeup.reached(untilMs)
-    return { text: brake.text, isManual: true }
-  }
-  const text = unmetPrecondition({ input, facts, wakeup }, checkInput)
-  return text === null ? null : { text, isManual: false }
+  if (brake.ok) return unmetPrecondition({ input, facts, wakeup }, checkInput)
+  const { untilMs } = input.pool.brakes(facts.hex, input.nowMs)
+  if (untilMs !== null) wakeup.reached(untilMs)
+  return { kind: 'brake', text: brake.text }
 }
 
-export function suspensionReason(context: RolloutContext): string | null {
-  return suspensionCause(context)?.text ?? null
+export function isSuspended(context: RolloutContext): boolean {
+  return findSuspension(context) !== null
 }
 
-/** The text of the first missing approval, or null. Schedules a wakeup for when it may change. */
+/** Whether a person has suspended the rollout. */
+export function isManual(suspension: Suspension | null): boolean {
+  return suspension?.kind === 'pause' || suspension?.kind === 'brake'
+}
+
+/** The first missing approval, if any. Schedules a wakeup for when it may change. */
 function missingApproval(input: DecideInput, { hex, known }: ReleaseFacts, wakeup: NextWakeup) {
   const { policy } = known.body
   const changeTimes = [nextVoteChangeMs(input, hex, policy), endorsementExpiryMs(input, hex)]
   for (const atMs of changeTimes) if (atMs !== null) wakeup.reached(atMs)
   const results = [checkVotes(input, hex, policy), checkEndorsement(input, hex, policy)]
-  return results.find(({ ok }) => !ok)?.text ?? null
+  return results.find(({ ok }) => !ok)
 }
 
 function unmetPrecondition(
   { input, facts, wakeup }: RolloutContext,
   checkInput: AuthorityCheckInput
-): string | null {
-  if (facts.invalid !== null) return facts.invalid
+): Suspension | null {
+  if (facts.invalid !== null) return { kind: 'condition', text: facts.invalid }
   if (input.pool.isFull === true && networkRules(input.pool).waitsWhenFull)
-    return 'this node has no room for more reports'
+    return { kind: 'pool-full' }
   const trust = checkTrustState(checkInput, false)
-  if (!trust.ok) return trust.text
-  const attested = checkAttestations(checkInput, facts)
-  if (!attested.ok) return attested.text
-  const approval = missingApproval(input, facts, wakeup)
-  if (approval !== null) return approval
-  const { time } = facts.rollout.policy
-  if (time.startAtMs > 0 && !wakeup.reached(time.startAtMs)) {
-    return `it starts in ${formatTimeSpan(time.startAtMs - input.nowMs)}`
+  if (!trust.ok) {
+    const isExpired = isTrustExpired(input.trustState, input.nowMs)
+    return { kind: isExpired ? 'expired-trust' : 'condition', text: trust.text }
   }
-  const isOver = time.endAtMs > 0 && wakeup.reached(time.endAtMs)
-  return isOver ? 'the rollout is past its end time' : null
+  const attested = checkAttestations(checkInput, facts)
+  const unmet = attested.ok ? missingApproval(input, facts, wakeup) : attested
+  if (unmet !== undefined) return { kind: 'condition', text: unmet.text }
+  const { time } = facts.rollout.policy
+  if (time.startAtMs > 0 && !wakeup.reached(time.startAtMs))
+    return { kind: 'start-time', leftMs: time.startAtMs - input.nowMs }
+  return time.endAtMs > 0 && wakeup.reached(time.endAtMs) ? { kind: 'end-time' } : null
 }
 
 /** A node's position in the rollout order of a release. */

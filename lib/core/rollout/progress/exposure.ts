@@ -3,16 +3,16 @@ import { equal, toHex } from '../../base/bytes.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { isAtLimit, type Exposure } from '../../grounds/switch-rule.ts'
-import { toShortZ32 } from '../../trust/z32.ts'
 import { vouches } from '../outcome/proof.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import type { Run } from '../state/memory.ts'
-import { nodeNames } from '../state/node-names.ts'
 import { findBrokenNodes } from './broken-nodes.ts'
 import { canariesOf, isActive, type RolloutContext } from './context.ts'
 import { exposedMembers, runsRelease, togetherMs } from './exposed-members.ts'
 import { smallPlanProgress } from './small-plan-progress.ts'
+import { namedNodes } from '../state/node-names.ts'
+import type { Wait } from '../state/wait.ts'
 
 /** What this member would add to if it started the release in `stage`. Null if no limit applies. */
 export function exposureOf(context: RolloutContext, run: Run, stage: number): Exposure | null {
@@ -41,23 +41,11 @@ export function membersAtLimit(context: RolloutContext, run: Run): readonly Repo
   return isAtLimit({ members: members.length, stageSize }) ? members : []
 }
 
-/** The limit with its remedies, or no reason. */
-export function exposureReasons(context: RolloutContext, run: Run): readonly string[] {
-  const { input, facts } = context
+export function exposureWait(context: RolloutContext, run: Run): Wait | null {
   const members = membersAtLimit(context, run)
-  if (members.length === 0) return []
-  const name = toShortZ32(facts.id)
-  const { rules, stagePlan } = facts.rollout
-  const target = rules.hasStages
-    ? ` --to ${Math.min(stagePlan.list.length, Math.max(2, run.stage))}`
-    : ''
-  return [
-    [
-      `no further node starts it until it has passed on one of ${nodeNames(input, members)}`,
-      `to roll back, run: ota-publish abort ${name}`,
-      ...(facts.paused ? [] : [`to go on without them, run: ota-publish widen ${name}${target}`])
-    ].join('; ')
-  ]
+  return members.length === 0
+    ? null
+    : { kind: 'unpassed', nodes: namedNodes(context.input, members) }
 }
 
 /** Of members that have enrolled together and not begun, the earlier one keeps its place. */

@@ -3,10 +3,11 @@ import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { canariesOf, isActive, type RolloutContext } from './context.ts'
-import { isResourceHoldOverridden, resourceHolders, resourceReasons } from './resource-hold.ts'
+import { isResourceHoldOverridden, resourceHolders, findingWait } from './resource-hold.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
 import { includesId } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
+import { describeWait } from '../state/wait-text.ts'
 
 /** A canary needs this long to notice that members fail, and to report it. */
 const noticeMs = 45 * SECOND
@@ -27,7 +28,8 @@ export function suspectedHarm(context: RolloutContext, run: Run): string | null 
   if (precedesFailure(context, run)) return victimText
   // A hold would let a stage fill, and each further member might take down another.
   const isHeld = resourceHolders(context).some(({ key }) => !equal(key, input.self.nodeKey))
-  return isHeld ? resourceReasons(context).join('; ') : null
+  const finding = isHeld ? findingWait(context) : null
+  return finding && describeWait(finding)
 }
 
 /** Whether the member fails, and the release came too early to be meant as its fix. */

@@ -5,8 +5,8 @@ import type { Policy } from '../../records/authority/policy.ts'
 import { includesId, type DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
-import { formatTimeSpan } from '../approval/authority-checks.ts'
 import { planRules } from '../../evidence/modes.ts'
+import type { Wait } from '../state/wait.ts'
 
 /** Whether the node has only a mirror, and has not begun this rollout. */
 export function isAtMirror({ self, network }: DecideInput, run: Run | null): boolean {
@@ -51,17 +51,9 @@ export function skipsAtMirror(
   return mirrorDelayMs(input, facts) > 0 && !followsOthers(input, newest)
 }
 
-export function describeMirrorWait(
-  input: DecideInput,
-  facts: ReleaseFacts,
-  run: Run
-): string | null {
+export function mirrorWait(input: DecideInput, facts: ReleaseFacts, run: Run): Wait | null {
   const delayMs = isAtMirror(input, run) ? mirrorDelayMs(input, facts) : 0
   if (delayMs === 0) return null
-  const waiting = 'without peers, waiting for the mirror to say that the fleet has completed it'
-  if (delayMs === Infinity) return waiting
-  const left = formatTimeSpan(Math.max(0, run.seenMs + delayMs - input.nowMs))
-  return followsOthers(input, facts)
-    ? `${waiting}; without a verdict, this node installs it in ${left}`
-    : `no node reports on it, so this one installs it at a random time, in ${left}`
+  const leftMs = delayMs === Infinity ? null : Math.max(0, run.seenMs + delayMs - input.nowMs)
+  return { kind: 'mirror', awaitsVerdict: followsOthers(input, facts), leftMs }
 }

@@ -7,9 +7,10 @@ import { channelReleases } from '../state/release-facts.ts'
 import { findLiveRelease } from '../outcome/release-queue.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { OwnEnrolment, Run } from '../state/memory.ts'
-import { suspensionReason, type RolloutContext } from '../progress/context.ts'
+import { findSuspension, isSuspended, type RolloutContext } from '../progress/context.ts'
 import { NextWakeup } from '../state/wakeup.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
+import { describeWait } from '../state/wait-text.ts'
 
 export function restartsBaseline({ facts }: Pick<RolloutContext, 'facts'>): boolean {
   return facts.rollout.policy.mode.control === 'sham-restart'
@@ -35,7 +36,7 @@ export function needsRestart({ restarts, sinceMs, isFinished }: OwnEnrolment): b
 /** Whether a pending restart may begin. A suspension blocks it just as it blocks an upgrade. */
 export function mayRestartNow(context: RolloutContext, run: Run): boolean {
   if (!run.enrolments.some(needsRestart) || run.suspension) return false
-  return context.input.node.busy === null && suspensionReason(context) === null
+  return context.input.node.busy === null && !isSuspended(context)
 }
 
 /**
@@ -49,7 +50,8 @@ export function findRestartBlock(input: DecideInput): string | null {
     return noRollout
   const context = { input, facts, wakeup: new NextWakeup(input.nowMs) }
   if (!run.enrolments.some(needsRestart)) return noRollout
-  return suspensionReason(context) ?? firstOperatorBlock(context)?.text ?? null
+  const suspension = findSuspension(context)
+  return suspension ? describeWait(suspension) : (firstOperatorBlock(context)?.text ?? null)
 }
 
 const noRollout = 'no rollout requires the restart any more'

@@ -10,14 +10,14 @@ import {
   checkpointMs,
   reportDueMs,
   isSettled,
-  suspensionReason,
+  isSuspended,
   type RolloutContext,
   canariesOf,
   isActive
 } from '../progress/context.ts'
-import { describeMirrorWait, skipsAtMirror } from '../progress/mirror-only.ts'
+import { mirrorWait, skipsAtMirror } from '../progress/mirror-only.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
-import { describeAwaitedNodes, namedNodes, type AwaitedNodes } from '../state/node-names.ts'
+import { namedNodes } from '../state/node-names.ts'
 import { haveTurnsPassed, nodesYetToUpgrade, stillBaking } from '../progress/presence.ts'
 import { membersAtLimit } from '../progress/exposure.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
@@ -25,7 +25,7 @@ import { finalReportsAwaited, smallPlanProgress } from '../progress/small-plan-p
 import { hasMissedTurn } from './small-plan-queue.ts'
 import { oldEnoughMs } from '../eligibility/min-age.ts'
 import { isCandidateRelease } from '../eligibility/operator-conditions.ts'
-import { missingApproval, stallReason } from './stall.ts'
+import { missingApproval, findStall } from './stall.ts'
 import {
   followersOf,
   isOffline,
@@ -35,6 +35,7 @@ import {
 } from '../state/liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { intermittentWait } from './intermittent-plan.ts'
+import type { AwaitedNodes, Wait } from '../state/wait.ts'
 
 /** Up to this fleet size a single failure is a reason to publish a fix, not background noise. */
 const singleFailureNodesMax = 200
@@ -55,7 +56,7 @@ export function yieldsTo(
   // No node installs a release that shares its number.
   if (facts.equals > 0) return true
   if (isActive(run) && awaitsMinAge(context, queued)) return false
-  if (run.phase === 'stalled' || stallReason(context, run) !== null) return true
+  if (run.phase === 'stalled' || findStall(context, run) !== null) return true
   if (run.phase === 'waiting')
     return (
       skipsAtMirror(input, facts, run, queued) ||
@@ -156,7 +157,7 @@ function isOvertaken(context: RolloutContext, run: Run, queued: readonly Release
   const newest = queued.at(-1)
   if (newest === undefined || missingApproval(context, run) === null) return false
   const next = { ...context, facts: newest }
-  if (suspensionReason(next) !== null || missingApproval(next, run) !== null) return false
+  if (isSuspended(next) || missingApproval(next, run) !== null) return false
   // The approval may only be on its way to this node.
   return isSettled(context, run.seenMs) && input.pool.reporters(facts.hex).length === 0
 }
@@ -207,24 +208,18 @@ function isSmallPlanIdle(context: RolloutContext, run: Run): boolean {
   )
 }
 
-export function describeAwaited(context: RolloutContext, run: Run): string | null {
-  return awaitedText(findAwaited(context, run))
-}
-
-export function awaitedText(awaited: AwaitedNodes | string | null): string | null {
-  return awaited === null || typeof awaited === 'string' ? awaited : describeAwaitedNodes(awaited)
-}
-
-/** The nodes that an open rollout is waiting for, or else in words what it awaits, or null. */
-export function findAwaited(context: RolloutContext, run: Run): AwaitedNodes | string | null {
+/** What the next step of an open rollout needs other than time, or null. */
+export function findAwaited(context: RolloutContext, run: Run): Wait | null {
   const { input, facts } = context
   const nodesTo = (action: AwaitedNodes['action'], nodes: Parameters<typeof namedNodes>[1]) =>
-    nodes.length === 0 ? null : { ...namedNodes(input, nodes), action }
+    nodes.length === 0
+      ? null
+      : ({ kind: 'nodes', action, nodes: namedNodes(input, nodes) } as const)
   const isHere = (node: Pick<Reporter, 'hex' | 'key'>): boolean =>
     !isGone(livenessOf(context, run, node))
   if (run.phase === 'waiting') {
-    const mirrorWait = describeMirrorWait(input, facts, run)
-    if (mirrorWait !== null) return mirrorWait
+    const mirror = mirrorWait(input, facts, run)
+    if (mirror !== null) return mirror
     if (input.network.peers > 0 || facts.rollout.policy.plan.nodes <= 1) return null
     const members = input.pool.members(input.nowMs)
     const others = members.filter(({ key }) => !equal(key, input.self.nodeKey))
@@ -233,8 +228,7 @@ export function findAwaited(context: RolloutContext, run: Run): AwaitedNodes | s
 
   const { rules } = facts.rollout
   if (rules.progress === 'by-reports') return isActive(run) ? intermittentWait(context) : null
-  if (run.staged.awaitsBroken === true && isActive(run))
-    return 'waiting for the result of a member that a stopped release has left broken'
+  if (run.staged.awaitsBroken === true && isActive(run)) return { kind: 'broken-member' }
   if (rules.progress === 'by-stage' && (isActive(run) || run.phase === 'stalled')) {
     const isFilling =
       run.staged.bakeMs === null && !(run.staged.solo && input.pool.aggregate(facts.hex).n > 0)

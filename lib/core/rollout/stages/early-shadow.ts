@@ -7,7 +7,7 @@ import { smallWidth } from '../plan/small-steps.ts'
 import type { RolloutContext } from '../progress/context.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import type { Run } from '../state/memory.ts'
-import { smallReasons } from './small-plan.ts'
+import { smallPlanWaits } from './small-plan.ts'
 
 /**
  * Only the nodes of the next step take part, and only once another node has passed its shadow run.
@@ -20,7 +20,7 @@ export function isEarlyShadowDue(context: RolloutContext, run: Run): boolean {
     return false
   const { waiting, free, good, inFlight, tries } = smallPlanProgress(context, run)
   const index = waiting.findIndex(({ key }) => equal(key, input.self.nodeKey))
-  if (index < 0 || tries > 0 || smallReasons(context, run).length > 0) return false
+  if (index < 0 || tries > 0 || smallPlanWaits(context, run).length > 0) return false
   const { presence } = input.pool
   // A node that sends no presence records is not waited for.
   const serving = inFlight.filter(({ hex }) =>

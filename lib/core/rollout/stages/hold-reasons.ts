@@ -1,17 +1,10 @@
-/** Lists the reasons why a staged rollout cannot advance. */
+/** Finds what keeps a staged rollout from advancing. */
 import { isNextStepSafe, evaluateGate, thresholds } from '../gate/evaluate.ts'
 import { exceedsStop, stopsOf } from '../plan/gate-extensions.ts'
 import type { Run } from '../state/memory.ts'
 import { isSafeByMeasurement, mayEndBakeEarly } from '../progress/pace.ts'
-import { resourceReasons } from '../progress/resource-hold.ts'
-import { soloStallReason } from './solo-canary.ts'
-import {
-  armsAt,
-  stageAt,
-  suspensionReason,
-  type RolloutContext,
-  canariesOf
-} from '../progress/context.ts'
+import { soloStall } from './solo-canary.ts'
+import { armsAt, stageAt, type RolloutContext, canariesOf } from '../progress/context.ts'
 import type { Aggregate } from '../../evidence/reports/aggregator.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { stageCounts, withdrawnNodes } from '../progress/presence.ts'
@@ -23,25 +16,30 @@ import { channelMembers } from '../state/channel-members.ts'
 import { intermittentHold } from './intermittent-plan.ts'
 import { hasOpenHoldEnded, isHeldForSigners, renewedFailures } from './open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
-import { nodeNames } from '../state/node-names.ts'
+import { namedNodes } from '../state/node-names.ts'
+import type { Wait } from '../state/wait.ts'
 
-/** Reasons that block the next stage, while nodes of the current stage may still upgrade. */
-export function reasonsToWait(context: RolloutContext, run: Run): readonly string[] {
+/** What blocks the next stage, while nodes of the current stage may still upgrade. */
+export function missingEvidence(context: RolloutContext, run: Run): readonly Wait[] {
   const { input, facts } = context
   const { rollout } = facts
   if (!rollout.rules.holdsForMoreEvidence) return []
   const aggregate = input.pool.aggregate(facts.hex)
   const planned = stageAt(context, run.stage)
   const next = stageAt(context, run.stage + 1)
-  const soloReason = soloStallReason(context, run)
-  if (soloReason !== null) return [soloReason]
+  const solo = soloStall(context, run)
+  if (solo !== null) return [solo]
   if (run.staged.bakeMs === null && planned !== undefined) {
     const { canaries = 0, baseline = 0 } = aggregate.stages[run.stage] ?? {}
     return [
-      `${canaries} of ${planned.minCanaries} canaries and ${baseline} of ${planned.minBaseline} baseline nodes report`
+      {
+        kind: 'reporters',
+        canaries: { have: canaries, need: planned.minCanaries },
+        baseline: { have: baseline, need: planned.minBaseline }
+      }
     ]
   }
-  const reasons: string[] = []
+  const waits: Wait[] = []
   const isHoldExpired = isOpenHoldOver(context, run)
   const { canariesDone: done = 0, canaries = run.staged.enrolledAtBake } =
     aggregate.stages[run.stage] ?? {}
@@ -54,23 +52,20 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   const needsProof = planned?.population !== 1 && !isHoldExpired
   const needsSuccess = next === undefined || (needsProof && aggregate.failed > 0)
   const lacksSuccess = needsSuccess && aggregate.done === aggregate.failed
-  if (lacksSuccess) reasons.push('no node has reported success')
+  if (lacksSuccess) waits.push({ kind: 'success' })
   if (done < need && !isHoldExpired && !mayEndBakeEarly(context, run))
-    reasons.push(`${done} of ${need} reports at the last checkpoint of the bake`)
+    waits.push({ kind: 'last-reports', have: done, need })
   if (needsProof && !lacksSuccess && awaitsOlderNode(context, run))
-    reasons.push('only new nodes have reported success')
+    waits.push({ kind: 'established-pass' })
   const lost = lostCanaries(context, run)
-  if (lost.length > 0) reasons.push(`${lost.length} nodes vanished after they switched`)
-  if (needsProof && !isSafe(context, run, aggregate))
-    reasons.push('too few reports to be sure of the next step')
-  if (next?.approve === 1 && facts.widenTo < next.stage) {
-    reasons.push(`stage ${next.stage} needs a widen by the signers`)
-  }
+  if (lost.length > 0) waits.push({ kind: 'lost', nodes: namedNodes(input, lost) })
+  if (needsProof && !isSafe(context, run, aggregate)) waits.push({ kind: 'safe-step' })
+  if (next?.approve === 1 && facts.widenTo < next.stage)
+    waits.push({ kind: 'widen', stage: next.stage })
   const census = input.pool.census(input.nowMs)
-  if (!hasMajority(context, run) && census.before > 0 && census.nodes * 10 < census.before * 7) {
-    reasons.push(`the fleet has shrunk from ${census.before} to ${census.nodes} nodes`)
-  }
-  return reasons
+  if (!hasMajority(context, run) && census.before > 0 && census.nodes * 10 < census.before * 7)
+    waits.push({ kind: 'shrunk-fleet', before: census.before, now: census.nodes })
+  return waits
 }
 
 function isSafe(context: RolloutContext, run: Run, aggregate: Aggregate): boolean {
@@ -117,33 +112,19 @@ function nextStepPpm(context: RolloutContext, { stage }: Run): number {
   return planned === undefined ? 0 : Math.round(armsAt(context, planned).baselinePpm)
 }
 
-/**
- * Reasons that hold the whole rollout: time, trust, clock, pause, the evidence and resource use.
- */
-export function reasonsToHold(context: RolloutContext, run: Run): readonly string[] {
-  const suspension = suspensionReason(context)
-  return [
-    ...(suspension === null ? [] : [suspension]),
-    ...evidenceToHold(context, run),
-    ...(rulesOf(context).holdsOnResourceUse ? resourceReasons(context) : [])
-  ]
-}
-
-/** Reasons from reports: worse than the baseline nodes, above the ceiling, or above a fixed threshold. */
-export function evidenceToHold(context: RolloutContext, run: Run): readonly string[] {
+/** Evidence against the release: worse than the baseline nodes, above the ceiling, or above a fixed threshold. */
+export function evidenceToHold(context: RolloutContext, run: Run): readonly Wait[] {
   if (rulesOf(context).progress === 'by-reports') return intermittentHold(context)
   if (isOpenHoldOver(context, run)) return []
-  const reasons: string[] = []
+  const waits: Wait[] = []
   const renewed = renewedFailures(context)
   if (renewed.length > 0)
-    reasons.push(`since the widen, it failed on ${nodeNames(context.input, renewed)}`)
-  if (run.staged.held) reasons.push('canaries fail more often than baseline nodes')
+    waits.push({ kind: 'failed-after-widen', nodes: namedNodes(context.input, renewed) })
+  if (run.staged.held) waits.push({ kind: 'worse-than-baseline' })
   const { hex, rollout } = context.facts
   const { ceilingLg } = evaluateGate(context.input.pool.aggregate(hex), rollout)
-  if (ceilingLg >= thresholds(rollout).ceiling) {
-    reasons.push('the failure rate of canaries is above the hard ceiling')
-  }
-  return [...reasons, ...exceededStops(context)]
+  if (ceilingLg >= thresholds(rollout).ceiling) waits.push({ kind: 'above-ceiling' })
+  return [...waits, ...exceededStops(context)]
 }
 
 /** Whether an open network's hold has ended. From then on, each node relies on its local checks. */
@@ -161,8 +142,8 @@ function hasWorseMetrics({ input, facts: { hex, rollout } }: RolloutContext): bo
   return metrics.some(({ lg }) => lg >= thresholds(rollout).hold)
 }
 
-/** Describes the policy's fixed thresholds that are exceeded. */
-function exceededStops({ input, facts }: RolloutContext): readonly string[] {
+/** The policy's fixed thresholds that are exceeded. */
+function exceededStops({ input, facts }: RolloutContext): readonly Wait[] {
   const stops = stopsOf(facts.rollout.policy) ?? []
   if (stops.length === 0) return []
   const aggregate = input.pool.aggregate(facts.hex)
@@ -170,7 +151,6 @@ function exceededStops({ input, facts }: RolloutContext): readonly string[] {
     const silent = () => aggregate.silence(input.nowMs).canaries
     const bad = stop.what === 'failed' ? aggregate.failed : silent()
     if (!exceedsStop(stop, { bad, of: aggregate.n })) return []
-    const bound = stop.sharePpm === null ? `${stop.count}` : `${stop.sharePpm / 10_000} %`
-    return [`${bad} of ${aggregate.n} canaries ${stop.what}, more than ${bound}`]
+    return { kind: 'over-limit', what: stop.what, bad, of: aggregate.n, limit: stop }
   })
 }

@@ -9,7 +9,7 @@ import {
   isInformed,
   mayStart,
   stageAt,
-  suspensionReason,
+  isSuspended,
   tinyNodes,
   type RolloutContext,
   type RolloutPosition
@@ -23,7 +23,7 @@ import {
 import { completeRun } from '../outcome/proof.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import { applySuspension } from './suspension.ts'
-import { holdRemedy } from './open-hold.ts'
+import type { Wait } from '../state/wait.ts'
 
 /** An installation that has no result by then may never run again, and another takes its place. */
 const abandonedMs = 2 * DAY
@@ -36,7 +36,7 @@ export function stepIntermittent(context: RolloutContext, before: Run): Run {
   const { input, facts, wakeup } = context
   if (!isUnderWay(before)) return before
   const isWaiting = before.phase === 'waiting'
-  if (isWaiting && (suspensionReason(context) !== null || !mayStart(context, before))) return before
+  if (isWaiting && (isSuspended(context) || !mayStart(context, before))) return before
   // Reports may have been lost since the last run, or be about to arrive.
   if (!isInformed(context, before.seenMs)) return before
   const run = isWaiting ? before : applySuspension(context, before)
@@ -115,44 +115,30 @@ function isAhead(other: Canary, self: Canary): boolean {
   return (other.signedMs - self.signedMs || byRank(other.node, self.node)) < 0
 }
 
-/** The commands that end a hold, or null if the rollout is not held. */
-export function intermittentRemedy(context: RolloutContext): string | null {
-  const { phase, stage } = intermittentProgress(context.input, context.facts)
-  return phase === 'hold' ? holdRemedy(context, stage.stage) : null
-}
-
-/** Why the rollout is held, with the remedy; empty if it is not. */
-export function intermittentHold(context: RolloutContext): readonly string[] {
+/** The results that hold the rollout, or none. */
+export function intermittentHold(context: RolloutContext): readonly Wait[] {
   const { input, facts } = context
-  const { phase, doubts, canaries, stage } = intermittentProgress(input, facts)
+  const { phase, doubts, canaries } = intermittentProgress(input, facts)
   if (phase !== 'hold') return []
   const failed = doubts.filter(({ result }) => result === 'failed').length
-  const worse = doubts.length - failed
-  const results = canaries.filter(({ result }) => result !== 'pending').length
-  const findings = [
-    ...(failed > 0 ? [`failed on ${failed}`] : []),
-    ...(worse > 0 ? [`has crashes or worse metrics on ${worse}`] : [])
-  ]
-  const remedy = holdRemedy(context, stage.stage)
-  return [`it ${findings.join(' and ')} of the ${results} that tried it; ${remedy}`]
+  const of = canaries.filter(({ result }) => result !== 'pending').length
+  return [{ kind: 'bad-results', failed, worse: doubts.length - failed, of }]
 }
 
 /** What the stage is waiting for, other than time. */
-export function intermittentWait({ input, facts }: RolloutContext): string | null {
+export function intermittentWait({ input, facts }: RolloutContext): Wait | null {
   const { phase, stage, passed, quota, doubts } = intermittentProgress(input, facts)
   const next = facts.rollout.stagePlan.list[stage.stage]
-  if (phase === 'baking' && next?.approve === 1)
-    return `stage ${next.stage} needs a widen by the signers`
+  if (phase === 'baking' && next?.approve === 1) return { kind: 'widen', stage: next.stage }
   if (phase !== 'filling') return null
-  if (passed < quota)
-    return `${passed} of the ${quota} installations that stage ${stage.stage} needs have passed`
+  if (passed < quota) return { kind: 'passes', have: passed, need: quota, stage: stage.stage }
   return doubts.length === 0
-    ? 'only installations that a stopped release had left broken have passed'
-    : `waiting for more results, because ${doubts.length} of the first ones are bad`
+    ? { kind: 'healthy-pass' }
+    : { kind: 'more-results', bad: doubts.length }
 }
 
-export function intermittentStall({ input, facts, wakeup }: RolloutContext): string | null {
+export function intermittentStall({ input, facts, wakeup }: RolloutContext): Wait | null {
   const { phase, stage, openedMs } = intermittentProgress(input, facts)
   const isLate = wakeup.reached(openedMs + facts.rollout.policy.plan.fillWithinMs)
-  return phase === 'filling' && isLate ? `stage ${stage.stage} did not fill in time` : null
+  return phase === 'filling' && isLate ? { kind: 'unfilled', stage: stage.stage } : null
 }

@@ -6,7 +6,7 @@ import { fromHex } from '../../base/bytes.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import type { SmallPlanProgress } from '../progress/small-plan-progress.ts'
 import { acceptanceMs, failedCanaries, unacceptedFailures } from '../state/accepted-failures.ts'
-import type { WaysOut } from '../state/decision.ts'
+import type { WaysOut } from '../state/wait.ts'
 
 /**
  * Whether failures hold the rollout until the signers act, or did so until they acted. In a plan that
@@ -42,31 +42,7 @@ export function hasOpenHoldEnded(context: RolloutContext, sinceMs: number): bool
   return context.wakeup.reached(sinceMs + context.facts.rollout.policy.gate.openHoldMs)
 }
 
-/** The commands with which the signers end a hold of `stage`. Only a small plan has a `queue`. */
-export function holdRemedy(
-  context: RolloutContext,
-  stage: number,
-  queue: SmallPlanProgress | null = null
-): string {
-  const { id, rollout } = context.facts
-  const { next, excluded, suspect } = waysOutOfHold(context, queue)
-  const name = toShortZ32(id)
-  const resume = (keys: readonly string[]): string =>
-    `ota-publish resume ${name}${keys.map((key) => ` --exclude ${key}`).join('')}`
-  const last = rollout.stagePlan.list.length
-  const target = last < 2 ? ' --all' : ` --to ${Math.min(last, Math.max(2, stage + 1))}`
-  const continuations = {
-    unpause: `to end the pause, run: ${resume([])}`,
-    widen: `to go on, run: ota-publish widen ${name}${rollout.rules.hasStages ? target : ''}`,
-    retry: `to try it again, run: ${resume(excluded)}`
-  }
-  return [
-    `to stop it, run: ota-publish abort ${name}`,
-    ...(next === null ? [] : [continuations[next]]),
-    ...(suspect === null ? [] : [`if a report is false, run: ${resume([...excluded, suspect])}`])
-  ].join('; ')
-}
-
+/** Only a small plan has a `queue`. */
 export function waysOutOfHold(context: RolloutContext, queue: SmallPlanProgress | null): WaysOut {
   const { input, facts } = context
   const [only, ...others] = unacceptedFailures(input, facts)

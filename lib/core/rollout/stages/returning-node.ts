@@ -1,6 +1,5 @@
 /** Delays the reports of a node that returns after more than a week offline. */
 import { PPM } from '../../base/units.ts'
-import { formatTimeSpan } from '../approval/authority-checks.ts'
 import type { Run } from '../state/memory.ts'
 import { quietMs, reportsFromMs } from '../reporting/absence.ts'
 import { isReporter } from '../reporting/own-evidence.ts'
@@ -11,6 +10,7 @@ import {
   type RolloutContext,
   type RolloutPosition
 } from '../progress/context.ts'
+import { formatTimeSpan } from '../../base/quantities.ts'
 
 /**
  * When the node may report on the current stage, in either arm, or null for no delay. There is none

@@ -11,7 +11,7 @@ import { applySuspension } from './suspension.ts'
 import {
   stageAt,
   rolloutPosition,
-  suspensionReason,
+  isSuspended,
   type RolloutContext,
   type RolloutPosition,
   canariesOf
@@ -74,7 +74,7 @@ export function leaveShadow(
   const { input, facts } = context
   const { nowMs } = input
   const run = applySuspension(context, previous)
-  if (suspensionReason(context) !== null) return run
+  if (isSuspended(context)) return run
   const { approvals } = facts.rollout.policy
   const state = shadowState(context, run)
   if (state === 'failed') {

@@ -12,8 +12,7 @@ import { immediateTimes } from '../plan/immediate-plan.ts'
 import { hasConfirmedFailures, isBeyondChance } from './confirmed-failures.ts'
 import { completeRun } from '../outcome/proof.ts'
 import { isAccepted } from '../progress/exposed-members.ts'
-import { resourceHolders, resourceReasons } from '../progress/resource-hold.ts'
-import { nodeNames } from '../state/node-names.ts'
+import { resourceHolders, findingWait } from '../progress/resource-hold.ts'
 import { updateQueue, hasMissedTurn } from './small-plan-queue.ts'
 import { applySuspension } from './suspension.ts'
 import {
@@ -26,7 +25,8 @@ import {
   reportDueMs,
   isInformed,
   isSettled,
-  suspensionReason,
+  findSuspension,
+  isSuspended,
   type RolloutContext,
   mayStart,
   isHaltConfirmed
@@ -38,8 +38,10 @@ import { haveAllJoined } from '../state/liveness.ts'
 import { awaitsSigners, isHeldForSigners } from './open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { acceptanceMs } from '../state/accepted-failures.ts'
-import { failureText } from '../state/failure-text.ts'
+import { failureWait } from '../state/rejections.ts'
 import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
+import { namedNodes } from '../state/node-names.ts'
+import type { Wait } from '../state/wait.ts'
 
 /** One pure transition. The caller repeats it until the run stops changing. */
 export function stepSmall(context: RolloutContext, run: Run): Run {
@@ -71,22 +73,20 @@ export function stepSmall(context: RolloutContext, run: Run): Run {
   }
 }
 
-/** The reasons why no further node may start, even though the plan would allow more at a time. */
-export function smallReasons(context: RolloutContext, run: Run): readonly string[] {
-  const progress = smallPlanProgress(context, run)
-  const suspension = suspensionReason(context)
-  const reasons = suspension === null ? [] : [suspension]
-  const { silent, retrying, failed } = progress
-  const names = (nodes: typeof failed): string => nodeNames(context.input, nodes)
-  if (silent.length > 1)
-    reasons.push(`${silent.length} nodes switched and did not report in time: ${names(silent)}`)
+/** Why no further node may start, even though the plan would allow more at a time. */
+export function smallPlanWaits(context: RolloutContext, run: Run): readonly Wait[] {
+  const { input } = context
+  const { silent, retrying, failed } = smallPlanProgress(context, run)
   const lost = lostCanaries(context, run)
-  if (lost.length > 0)
-    reasons.push(`${lost.length} nodes vanished after they switched: ${names(lost)}`)
-  if (retrying.length > 0)
-    reasons.push(`a failed node has yet to pass its retry: ${names(retrying)}`)
-  if (failed.length > 0) reasons.push(failureText(context.input, failed))
-  return [...reasons, ...resourceReasons(context)]
+  const waits: readonly (Wait | null)[] = [
+    findSuspension(context),
+    silent.length > 1 ? { kind: 'silent', nodes: namedNodes(input, silent) } : null,
+    lost.length > 0 ? { kind: 'lost', nodes: namedNodes(input, lost) } : null,
+    retrying.length > 0 ? { kind: 'retry', nodes: namedNodes(input, retrying) } : null,
+    failed.length > 0 ? failureWait(input, failed) : null,
+    findingWait(context)
+  ]
+  return waits.filter((wait) => wait !== null)
 }
 
 /**
@@ -95,8 +95,7 @@ export function smallReasons(context: RolloutContext, run: Run): readonly string
  */
 export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
-  if (run.phase !== 'filling' || run.small.nextMs === null || suspensionReason(context) !== null)
-    return false
+  if (run.phase !== 'filling' || run.small.nextMs === null || isSuspended(context)) return false
   if (facts.rollout.rules.anyPeerConfirmsTurn)
     return isBriefTurnConfirmed(context, run, run.small.nextMs) && input.self.member
   // After a brake ends, wait a full bake, which in a small plan lasts until the success checkpoint.
@@ -153,7 +152,7 @@ function waitsForUnseenMembers(context: RolloutContext, run: Run): boolean {
 function leaveWaiting(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const { policy } = facts.rollout
-  if (suspensionReason(context) !== null || !mayStart(context, run)) return run
+  if (isSuspended(context) || !mayStart(context, run)) return run
   if (policy.time.startAtMs > 0 && !wakeup.reached(policy.time.startAtMs)) return run
   return { ...run, phase: 'filling', stage: 1, startMs: input.nowMs }
 }

@@ -29,6 +29,7 @@ import { isGone, livenessOf } from '../state/liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { hasOpenHoldEnded } from './open-hold.ts'
 import { networkRules, rulesOf } from '../../evidence/modes.ts'
+import type { Wait } from '../state/wait.ts'
 
 /** The maximum number of solo canaries, tried one after another. */
 export const canariesMax = 2
@@ -153,12 +154,11 @@ export function hasBaked({ live }: Reporter): boolean {
 }
 
 /** The reason to stall after two lost canaries, or null. Only the signers can then continue. */
-export function soloStallReason(context: RolloutContext, run: Run): string | null {
+export function soloStall(context: RolloutContext, run: Run): Wait | null {
   if (!run.staged.solo || !rulesOf(context).reportsCanStall || isFixProven(context, run))
     return null
   const { lost } = soloProgress(context, run)
-  if (lost < canariesMax) return null
-  return `${lost} solo canaries upgraded, and none reported success`
+  return lost < canariesMax ? null : { kind: 'solo-canaries-lost', count: lost }
 }
 
 /**

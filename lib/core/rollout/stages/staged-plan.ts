@@ -32,19 +32,14 @@ import { mayEndBakeEarly } from '../progress/pace.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
 import { hasBrokenCanaries } from '../state/broken-reporters.ts'
 import { waitForBrokenCanary, withHealthyCanary } from './broken-first.ts'
-import {
-  downloadWaitMs,
-  endSoloIfPassed,
-  soloStallReason,
-  hasFirstCommandFailed
-} from './solo-canary.ts'
+import { downloadWaitMs, endSoloIfPassed, soloStall, hasFirstCommandFailed } from './solo-canary.ts'
 import { countAssignedNodes, promptShare } from '../progress/stage-size.ts'
 import { applySuspension } from './suspension.ts'
 import {
   awaitsOlderNode,
   evidenceToHold,
   isOpenHoldOver,
-  reasonsToWait,
+  missingEvidence,
   reliesOnLaterStages
 } from './hold-reasons.ts'
 import { leaveShadow, hasFailedShadows } from './shadow-phase.ts'
@@ -53,7 +48,7 @@ import {
   stageAt,
   checkpointMs,
   isCovered,
-  suspensionReason,
+  isSuspended,
   tinyNodes,
   mayStart,
   type RolloutContext,
@@ -108,7 +103,7 @@ function stepPhase(context: RolloutContext, run: Run): Run {
 function leaveWaiting(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const { policy } = facts.rollout
-  if (suspensionReason(context) !== null || !mayStart(context, run)) return run
+  if (isSuspended(context) || !mayStart(context, run)) return run
   if (stageAt(context, 1)?.approve === 1 && facts.widenTo < 1) return run
   const verdict = input.pool.verdicts(facts.hex)
   if (verdict.tag === 'stage' && verdict.stage > 1) {
@@ -157,7 +152,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
  */
 function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const { input, facts } = context
-  if (facts.widenTo <= run.stage || run.stage < 1 || suspensionReason(context) !== null) return null
+  if (facts.widenTo <= run.stage || run.stage < 1 || isSuspended(context)) return null
   if (hasHaltEvidence(context, run) && rulesOf(context).reportsCanHalt) return null
   const firstMs = (stageAt(context, 1)?.bakeMs ?? 0) * run.staged.bakeTimes
   const baked =
@@ -200,7 +195,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   // A blocked stage cannot fill. It must neither be skipped nor stall, or no `widen` would reopen it.
   if (awaitsSigners(context) && evidenceToHold(context, run).length > 0)
     return startBake(run, nowMs, canaries)
-  if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
+  if (soloStall(context, run) !== null) return { ...run, phase: 'stalled' }
   // A stage that waits for a repair gets its time again, instead of being skipped or stalling.
   if (input.node.isGroupBlocked === true && isFillOverdue(context, run))
     return { ...run, startMs: nowMs }
@@ -303,7 +298,7 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
     wakeup.reached(
       run.staged.bakeMs + effectiveBakeMs(context, run, planned.bakeMs) * run.staged.bakeTimes
     )
-  const soft = isBaked ? reasonsToWait(context, run) : []
+  const soft = isBaked ? missingEvidence(context, run) : []
   if (!isHeld && hard.length === 0 && soft.length === 0) {
     const baking: Run = run.phase === 'hold' ? { ...run, phase: 'baking', heldSinceMs: null } : run
     if (!isBaked) return baking

@@ -16,14 +16,14 @@ import {
   stageAt,
   checkpointMs,
   reportDueMs,
-  suspensionCause,
+  findSuspension,
+  isManual,
   type RolloutContext
 } from '../progress/context.ts'
-import { failureText } from '../state/failure-text.ts'
-import { nodeNames } from '../state/node-names.ts'
+import { failureWait } from '../state/rejections.ts'
 import { haveTurnsPassed, isStageExhausted, withdrawnNodes } from '../progress/presence.ts'
-import { exposureReasons, membersAtLimit } from '../progress/exposure.ts'
-import { resourceReasons } from '../progress/resource-hold.ts'
+import { exposureWait, membersAtLimit } from '../progress/exposure.ts'
+import { findingWait } from '../progress/resource-hold.ts'
 import { lacksRequiredShadow } from './shadow-phase.ts'
 import {
   finalReportsAwaited,
@@ -35,6 +35,8 @@ import { isCensusOver, isGone, livenessOf } from '../state/liveness.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { intermittentStall } from './intermittent-plan.ts'
 import { rulesOf } from '../../evidence/modes.ts'
+import { namedNodes } from '../state/node-names.ts'
+import type { Wait } from '../state/wait.ts'
 
 /** How long a rollout waits for an approval that has no deadline of its own. */
 const approvalWaitMs = DAY
@@ -48,7 +50,7 @@ const openPhases: ReadonlySet<Run['phase']> = new Set([
 ])
 
 /** Why the rollout has stalled, or null. A pause, a brake and a start time are not stalls. */
-export function stallReason(context: RolloutContext, run: Run): string | null {
+export function findStall(context: RolloutContext, run: Run): Wait | null {
   const { facts, wakeup } = context
   const { policy } = facts.rollout
   if (!openPhases.has(run.phase) || facts.aborted || facts.superseded) return null
@@ -64,43 +66,45 @@ export function stallReason(context: RolloutContext, run: Run): string | null {
   const { progress, reportsCanStall } = rulesOf(context)
   if (progress === 'by-reports') return intermittentStall(context)
   if (run.phase === 'hold' && !reportsCanStall) return null
-  const [rise] = resourceReasons(context)
-  if (rise !== undefined && run.heldSinceMs !== null)
+  const finding = findingWait(context)
+  if (finding !== null && run.heldSinceMs !== null)
     return wakeup.reached(run.heldSinceMs + 4 * checkpointMs(context, checkpoint.success))
-      ? rise
+      ? finding
       : null
   const exposed = membersAtLimit(context, run)
   if (exposed.length > 0 && exposed.every((node) => isResultLost(context, run, node)))
-    return exposureReasons(context, run).join()
+    return exposureWait(context, run)
   const reason =
     progress === 'by-node' ? smallPlanStall(context, run) : stagedPlanStall(context, run)
   return reason === null || isRejoining(context, run) ? null : reason
 }
 
 /** What the rollout lacks other than time and the end of a pause or brake, or null. */
-export function missingApproval(context: RolloutContext, run: Pick<Run, 'phase'>): string | null {
+export function missingApproval(context: RolloutContext, run: Pick<Run, 'phase'>): Wait | null {
   const { input, facts, wakeup } = context
   const { startAtMs } = facts.rollout.policy.time
   if (startAtMs > input.nowMs && !wakeup.reached(startAtMs)) return null
-  const cause = suspensionCause(context)
-  if (cause !== null) return cause.isManual ? null : cause.text
+  const cause = findSuspension(context)
+  if (cause !== null) return isManual(cause) ? null : cause
   const needsWiden = stageAt(context, 1)?.approve === 1 && facts.widenTo < 1
-  return run.phase === 'waiting' && needsWiden ? 'stage 1 needs a widen by the signers' : null
+  return run.phase === 'waiting' && needsWiden ? { kind: 'widen', stage: 1 } : null
 }
 
 /** A precondition that has failed, as opposed to one that is not met yet. */
-function refusalReason({ input, facts, wakeup }: RolloutContext): string | null {
+function refusalReason({ input, facts, wakeup }: RolloutContext): Wait | null {
   const { hex, invalid, rollout } = facts
   const { policy } = rollout
-  if (invalid !== null) return invalid
-  if (isVotedDown(input, hex, policy)) return checkVotes(input, hex, policy).text
+  if (invalid !== null) return { kind: 'condition', text: invalid }
+  if (isVotedDown(input, hex, policy))
+    return { kind: 'condition', text: checkVotes(input, hex, policy).text }
   const endorsed = checkEndorsement(input, hex, policy)
   if (!endorsed.ok && input.pool.endorsement(hex, input.nowMs).state !== 'missing')
-    return endorsed.text
+    return { kind: 'condition', text: endorsed.text }
   const attested = checkAttestations(authorityCheckInput(input), facts)
-  if (!attested.ok && attested.code === 'ATTEST_CONFLICT') return attested.text
+  if (!attested.ok && attested.code === 'ATTEST_CONFLICT')
+    return { kind: 'condition', text: attested.text }
   const { endAtMs } = policy.time
-  return endAtMs > 0 && wakeup.reached(endAtMs) ? 'the rollout is past its end time' : null
+  return endAtMs > 0 && wakeup.reached(endAtMs) ? { kind: 'end-time' } : null
 }
 
 /** Peers learn of a repair only from the node's next report, but the node itself knows at once. */
@@ -110,7 +114,7 @@ function isRejoining(context: RolloutContext, run: Run): boolean {
   return hasWithdrawn && !mustWithdraw(context)
 }
 
-function smallPlanStall(context: RolloutContext, run: Run): string | null {
+function smallPlanStall(context: RolloutContext, run: Run): Wait | null {
   const { input, facts, wakeup } = context
   const progress = smallPlanProgress(context, run)
   const { inFlight, retrying, good, required, waiting } = progress
@@ -126,8 +130,8 @@ function smallPlanStall(context: RolloutContext, run: Run): string | null {
   const dueMs = Math.max(run.startMs, ...enrolledMs) + facts.rollout.policy.plan.fillWithinMs
   if (!wakeup.reached(dueMs)) return null
   return waiting.length === 0
-    ? 'no node has reported success'
-    : `not installed in time on ${nodeNames(input, waiting)}`
+    ? { kind: 'success' }
+    : { kind: 'not-installed', nodes: namedNodes(input, waiting) }
 }
 
 /** A node that withdrew may have upgraded long after its enrolment. */
@@ -140,19 +144,19 @@ function noCanaryReason(
   context: RolloutContext,
   run: Run,
   { withdrawn, silent, failed, waiting, members }: SmallPlanProgress
-): string | null {
+): Wait | null {
   const isCounted = members >= context.facts.rollout.policy.plan.members
   if (!isCounted && !isCensusOver(context, run)) return null
   if (waiting.some(({ hex }) => !withdrawn.some((node) => node.hex === hex))) return null
   if (silent.length > 0) return overdueReason(context, silent)
-  if (failed.length > 0) return failureText(context.input, failed)
+  if (failed.length > 0) return failureWait(context.input, failed)
   return withdrawalReason(context, withdrawn)
 }
 
-function stagedPlanStall(context: RolloutContext, run: Run): string | null {
+function stagedPlanStall(context: RolloutContext, run: Run): Wait | null {
   const { input, facts, wakeup } = context
   if (run.phase === 'shadow')
-    return lacksRequiredShadow(context, run) ? 'no node passed the required shadow run' : null
+    return lacksRequiredShadow(context, run) ? { kind: 'required-shadow' } : null
   if (run.phase === 'filling') {
     const withdrawn = withdrawnNodes(context, run)
     const hasCanary = (input.pool.aggregate(facts.hex).stages[run.stage]?.canaries ?? 0) > 0
@@ -162,23 +166,23 @@ function stagedPlanStall(context: RolloutContext, run: Run): string | null {
     if (withdrawn.length > 0 && !(run.staged.solo && hasCanary) && isOut())
       return withdrawalReason(context, withdrawn)
     const isLate = wakeup.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)
-    return isLate ? `stage ${run.stage} did not fill in time` : null
+    return isLate ? { kind: 'unfilled', stage: run.stage } : null
   }
   if (run.heldSinceMs === null || !rulesOf(context).reportsCanStall) return null
   // Only a plan that requires measurements holds for this long.
   const holdMs = stallBakes * (stageAt(context, run.stage)?.bakeMs ?? 0) + overdueMs(context)
-  return wakeup.reached(run.heldSinceMs + holdMs) ? 'required measurements are overdue' : null
+  return wakeup.reached(run.heldSinceMs + holdMs) ? { kind: 'required-measurements' } : null
 }
 
-function withdrawalReason({ input }: RolloutContext, nodes: readonly Reporter[]): string | null {
-  return nodes.length === 0 ? null : `it cannot run on ${nodeNames(input, nodes)}`
+function withdrawalReason({ input }: RolloutContext, nodes: readonly Reporter[]): Wait | null {
+  return nodes.length === 0 ? null : { kind: 'cannot-run', nodes: namedNodes(input, nodes) }
 }
 
-function overdueReason(context: RolloutContext, nodes: readonly Reporter[]): string | null {
+function overdueReason(context: RolloutContext, nodes: readonly Reporter[]): Wait | null {
   const { input, wakeup } = context
   const isOverdue = ({ receivedMs }: Reporter) => wakeup.reached(receivedMs + overdueMs(context))
   if (nodes.length === 0 || !nodes.every(isOverdue)) return null
-  return `no result from ${nodeNames(input, nodes)}`
+  return { kind: 'overdue', nodes: namedNodes(input, nodes) }
 }
 
 /** A node that is gone is not given the time for a repeated analysis. */

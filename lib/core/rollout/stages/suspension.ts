@@ -1,6 +1,6 @@
 import { withSmall, withStaged, type Run } from '../state/memory.ts'
 import { longAbsenceMs } from '../reporting/absence.ts'
-import { suspensionCause, type RolloutContext } from '../progress/context.ts'
+import { findSuspension, isManual, type RolloutContext } from '../progress/context.ts'
 
 /**
  * Suspends or resumes a run. While it is suspended, measuring continues but stages do not advance.
@@ -9,10 +9,10 @@ import { suspensionCause, type RolloutContext } from '../progress/context.ts'
  */
 export function applySuspension(context: RolloutContext, run: Run): Run {
   const { nowMs } = context.input
-  const cause = suspensionCause(context)
+  const cause = findSuspension(context)
   const suspension = run.suspension ?? null
   if (cause !== null) {
-    const bySigners = cause.isManual || suspension?.isManual === true
+    const bySigners = isManual(cause) || suspension?.isManual === true
     if (suspension?.isManual === bySigners) return run
     const sinceMs = suspension?.sinceMs ?? nowMs
     const suspended = { ...run, suspension: { sinceMs, isManual: bySigners }, heldSinceMs: null }

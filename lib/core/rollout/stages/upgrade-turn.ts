@@ -21,10 +21,10 @@ import {
   effectiveStartMs
 } from './returning-node.ts'
 import { armText } from '../reporting/baseline-restart.ts'
-import { describeAwaited } from './blocked-rollout.ts'
-import { describeMirrorWait } from '../progress/mirror-only.ts'
+import { findAwaited } from './blocked-rollout.ts'
+import { mirrorWait } from '../progress/mirror-only.ts'
 import { haveTurnsPassed } from '../progress/presence.ts'
-import { isSmallPlanTurn, smallReasons } from './small-plan.ts'
+import { isSmallPlanTurn, smallPlanWaits } from './small-plan.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import type { Run } from '../state/memory.ts'
 import { hasTried, hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
@@ -34,6 +34,7 @@ import { intermittentPlace } from './intermittent-plan.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
 import { mayHaveMembers } from '../progress/may-have-members.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
+import { describeWait, describeWaits } from '../state/wait-text.ts'
 
 /** Where the node stands in the plan's order. */
 export interface Place {
@@ -106,16 +107,15 @@ function smallTurn(context: RolloutContext, run: Run): Place {
   if (run.phase === 'waiting')
     return {
       awaits: 'place',
-      text: () =>
-        describeMirrorWait(context.input, context.facts, run) ??
-        withAwaited(context, run, 'syncing with the fleet')
+      text: () => mirrorText(context, run) ?? withAwaited(context, run, 'syncing with the fleet')
     }
   const progress = smallPlanProgress(context, run)
   const ownKey = toHex(context.input.self.nodeKey)
   const index = progress.waiting.findIndex(({ hex }) => hex === ownKey)
   const text = (): string => {
     const { free, failed, inFlight, retrying, good } = progress
-    if (run.phase !== 'filling' && failed.length > 0) return smallReasons(context, run).join('; ')
+    if (run.phase !== 'filling' && failed.length > 0)
+      return describeWaits(smallPlanWaits(context, run)).join('; ')
     if (index < 0) return describeUnqueued(context, run)
     if (index < free && (run.phase !== 'hold' || run.suspension))
       return 'next in order, confirming with peers'
@@ -136,8 +136,13 @@ function describeUnqueued(context: RolloutContext, run: Run): string {
 }
 
 function withAwaited(context: RolloutContext, run: Run, text: string): string {
-  const awaited = describeAwaited(context, run)
-  return awaited === null ? text : `${text}; ${awaited}`
+  const awaited = findAwaited(context, run)
+  return awaited === null ? text : `${text}; ${describeWait(awaited)}`
+}
+
+function mirrorText({ input, facts }: RolloutContext, run: Run): string | null {
+  const wait = mirrorWait(input, facts, run)
+  return wait && describeWait(wait)
 }
 
 function isDelayed(context: RolloutContext, run: Run): boolean {
@@ -157,7 +162,7 @@ function followerTurn(context: RolloutContext, run: Run, { stage }: RolloutPosit
     Math.min(run.stage, facts.widenTo > 1 ? facts.widenTo : 0)
   )
   const text = (): string =>
-    describeMirrorWait(input, facts, run) ??
+    mirrorText(context, run) ??
     `this node has no invite, so it upgrades after the members${stage === null ? '' : ` of stage ${stage}`}`
   if (!isActive(run) || stage === null || stage > reached) return { awaits: 'place', text }
   if (run.staged.solo) return { awaits: 'solo-canary', text }
@@ -189,7 +194,7 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
   if (early !== null) return earlyTurn(context, run, position, early)
   const { stage } = position
   const text = () =>
-    describeMirrorWait(context.input, context.facts, run) ??
+    mirrorText(context, run) ??
     (isDelayed(context, run)
       ? withAwaited(context, run, positionText(context, run, position))
       : positionText(context, run, position))

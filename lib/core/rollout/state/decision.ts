@@ -6,7 +6,7 @@ import type { Ground } from '../../grounds/grounds.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { Phase, RolloutMemory } from './memory.ts'
 import type { CheckOutcome } from './check-outcome.ts'
-import type { AwaitedNodes, NamedNodes } from './node-names.ts'
+import type { Wait } from './wait.ts'
 
 /** The node's next action. */
 export type RolloutAction =
@@ -89,35 +89,6 @@ export interface Condition extends Pick<CheckOutcome, 'kind' | 'fault'> {
 /** The evaluated conditions, by id. */
 export type ConditionResults = Partial<Record<ConditionId, Omit<Condition, 'id'>>>
 
-/** How the signers can end a hold that failures have caused in an open network. */
-export interface WaysOut {
-  /** What lets the rollout go on: the end of a pause, a `widen`, or a `resume` for another attempt. */
-  readonly next: 'unpause' | 'widen' | 'retry' | null
-  /** The short keys that a `resume` must exclude again. */
-  readonly excluded: readonly string[]
-  /** The short key to exclude if a report is false, or `KEY`. Null if only members report. */
-  readonly suspect: string | null
-}
-
-/**
- * What keeps a rollout from advancing:
- *
- * - `pause`: the signers have paused it. A queue whose last node has begun can complete all the same.
- * - `trust`: the trust has expired.
- * - `condition`: a brake, its start time, or an approval by others than the signers.
- * - `widen`: the plan asks the signers before its next stage.
- * - `failures`: they hold the rollout of an open network.
- * - `finding`: these canaries keep the release, but do not pass it.
- * - `unpassed`: as many members as the stage allows have started it, and none has passed.
- * - `lost`: it halts because these canaries have vanished.
- */
-export type Obstacle =
-  | { readonly kind: 'trust' | 'widen' }
-  | { readonly kind: 'pause'; readonly isLastStep: boolean }
-  | { readonly kind: 'condition'; readonly text: string }
-  | ({ readonly kind: 'failures' } & WaysOut)
-  | { readonly kind: 'finding' | 'unpassed' | 'lost'; readonly nodes: NamedNodes }
-
 /** Rollout progress as shown by `status` and `watch`. */
 export interface RolloutView {
   readonly release: Bytes | null
@@ -144,16 +115,14 @@ export interface RolloutView {
   /** E-value for "worse than tolerated": 1 is no evidence, 100 halts by default. */
   readonly e: number
   readonly reading: MajorityVerdict
+  /** What keeps it from advancing, with the cause of a stall first. Empty in the usual course of its plan. */
+  readonly waits: readonly Wait[]
+  /** `waits` in words. */
   readonly reasons: readonly string[]
-  /** Names the nodes that the rollout is waiting for, if any. */
-  readonly awaited?: string | null
-  /** The same as data, if it waits for certain nodes. */
-  readonly awaitedNodes?: AwaitedNodes
-  /** The commands with which the signers end a hold. One of `reasons` has them too. */
-  readonly remedy?: string
-  readonly obstacle?: Obstacle
-  /** Set if one of `reasons` quotes a node's hold, with the commands that end it. */
-  readonly hasResourceHold?: true
+  /** What the plan's next step needs other than time, or null. */
+  readonly next: Wait | null
+  /** Set once the last node of a queue has begun, so that a suspension does not keep it from completing. */
+  readonly isLastStep?: true
   /** Set while failures block an open network's rollout, which no time limit ends. */
   readonly needsSigners?: true
   /** Releases queued behind this one. */

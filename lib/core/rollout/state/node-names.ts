@@ -29,24 +29,3 @@ export function listNodes({ names, count }: NamedNodes, max = listedMax): string
   const listed = names.slice(0, max)
   return `${listed.join(', ')}${count > listed.length ? ` and ${count - listed.length} more` : ''}`
 }
-
-export function nodeNames(input: DecideInput, nodes: Nodes): string {
-  return listNodes(namedNodes(input, nodes))
-}
-
-/** The nodes for which a rollout waits. */
-export interface AwaitedNodes extends NamedNodes {
-  readonly action: keyof typeof actionTexts
-}
-
-const actionTexts = {
-  connect: 'connect',
-  upgrade: 'upgrade',
-  report: 'report',
-  retry: 'retry',
-  recover: 'become able to run it'
-}
-
-export function describeAwaitedNodes(awaited: AwaitedNodes, max = listedMax): string {
-  return `waiting for ${listNodes(awaited, max)} to ${actionTexts[awaited.action]}`
-}

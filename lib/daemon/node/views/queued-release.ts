@@ -17,7 +17,7 @@ export function queueText(
   const blocking =
     isQueued && live !== null ? findHeldRelease(authorityInput.trustState, live) : null
   if (decision === null || blocking === null) return null
-  return describeQueueWait(blocking, decision.memory, authorityInput, decision.view.awaited)
+  return describeQueueWait(blocking, decision.memory, authorityInput, decision.view.next)
 }
 
 /** The newest queued release. Older ones will be skipped. */

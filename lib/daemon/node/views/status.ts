@@ -34,6 +34,7 @@ import type {
   RollbackView
 } from './views.ts'
 import { verdictsLine } from '../../../core/cutover/journal-replay.ts'
+import { describeWaits } from '../../../core/rollout/state/wait-text.ts'
 
 /** Builds the result of `ota-node status`. */
 export function buildStatus(snapshot: NodeSnapshot): StatusView {
@@ -193,7 +194,7 @@ function rolloutView(
     retrying: reporters?.(toHex(view.release)).filter(isRetrying).length ?? 0,
     controls: view.controls,
     e: view.e,
-    reasons: view.reasons,
+    reasons: describeWaits(view.waits),
     ...approvalsView(input, view.release)
   }
 }

@@ -92,6 +92,8 @@ function haltedRow(release: HaltedRollout['release']): HaltedRollout {
       members: 900,
       e: 311,
       reading: { tag: 'none', voters: 0 },
+      waits: [],
+      next: null,
       reasons: ['worse than tolerated'],
       queued: []
     },

@@ -12,7 +12,16 @@ type Changes = Partial<Omit<OutlookFacts, 'view'>> & Partial<OutlookFacts['view'
 /** The outlook's text, followed by its commands. The problems are those of the nodes. */
 function say(changes: Changes): readonly string[] {
   const { nodes = [makeRow('a')], stages = 0, state = 'filling' } = changes
-  const view = { canaries: 0, good: 0, failures: 0, stage: 1, resume: 0, ...changes }
+  const view = {
+    canaries: 0,
+    good: 0,
+    failures: 0,
+    stage: 1,
+    resume: 0,
+    waits: [],
+    next: null,
+    ...changes
+  }
   const releases = [
     { release: 'two', label: 'v2', hasSelector: false, stages },
     { release: 'one', label: 'v1', hasSelector: false }
@@ -31,6 +40,8 @@ const canary = (fields: Parameters<typeof makeRow>[1] = {}): OutlookNode =>
   makeRow('a', { release: 'two', state: 'trial', ...fields })
 const failed = makeRow('a', { state: 'failed', reason: statusReason('CRASH_LOOP', 'it crashed') })
 const held = (name: string) => makeRow(name, { state: 'held', reason: statusReason('hold', '') })
+const nextStep = (action: 'report' | 'retry', nodes = named('a')) =>
+  ({ kind: 'nodes', action, nodes }) as const
 const waits = (what: string) => [`v2 goes on by itself: it waits for ${what}`]
 
 test('a rollout that has ended has no outlook', (t) => {
@@ -39,14 +50,14 @@ test('a rollout that has ended has no outlook', (t) => {
 
 test('the usual course names the awaited nodes', (t) => {
   t.alike(say({}), waits('a canary to install it'))
-  const awaitedNodes = { ...named('a'), names: ['a (12345678)'], action: 'report' } as const
-  t.alike(say({ nodes: [canary()], canaries: 1, awaitedNodes }), waits('a to pass it'))
+  const next = nextStep('report', { ...named('a'), names: ['a (12345678)'] })
+  t.alike(say({ nodes: [canary()], canaries: 1, next }), waits('a to pass it'))
   const closed = makeRow('a', { reason: statusReason('window', '') })
   t.alike(say({ state: 'hold', nodes: [closed] }), waits('the next maintenance window of a'))
 })
 
 test('members that have started it are awaited, until their results are overdue', (t) => {
-  const unpassed = { canaries: 2, obstacle: { kind: 'unpassed', nodes: named('b', 'c') } } as const
+  const unpassed = { canaries: 2, waits: [{ kind: 'unpassed', nodes: named('b', 'c') }] } as const
   t.alike(say(unpassed), waits('one of b, c to pass it, before more nodes install it'))
   t.alike(say({ ...unpassed, state: 'stalled' }), [
     'v2 needs a person: the members b, c have started it, and none has passed',
@@ -83,8 +94,7 @@ const waiting = (forMs: number, state: string) => {
 
 const losing = (forMs: number, state: string, changes: Changes = {}) => {
   const nodes = [canary({ faults: { canary: { forMs, members: [{ key: 'bbbbbbbb', state }] } } })]
-  const awaitedNodes = { ...named('a'), action: 'report' } as const
-  return say({ nodes, canaries: 1, awaitedNodes, ...changes })
+  return say({ nodes, canaries: 1, next: nextStep('report'), ...changes })
 }
 
 test('a canary that has lost a member waits for that member, and the first hint is about it', (t) => {
@@ -98,8 +108,12 @@ test('a canary that has lost a member waits for that member, and the first hint 
     'ota-publish revoke bbbbbbbb',
     ...others
   ])
-  const obstacle = { kind: 'finding', nodes: named('a') } as const
-  t.alike(losing(20 * SECOND, 'down', { obstacle }), [needs, 'ota-publish why bbbbbbbb', ...others])
+  const obstacle = { kind: 'finding', nodes: named('a'), finding: null, hasStatus: true } as const
+  t.alike(losing(20 * SECOND, 'down', { waits: [obstacle] }), [
+    needs,
+    'ota-publish why bbbbbbbb',
+    ...others
+  ])
 })
 
 test('a group that cannot move needs a person once a restart would be over', (t) => {
@@ -113,14 +127,20 @@ test('a group that cannot move needs a person once a restart would be over', (t)
 })
 
 test('a release that stays without passing is accepted only as an alternative, by one stage', (t) => {
-  const obstacle = { kind: 'finding', nodes: named('a') } as const
+  const obstacle = { kind: 'finding', nodes: named('a'), finding: null, hasStatus: true } as const
   const nodes = [canary({ faults: { finding: { state: 'question', text: 'it is idle' } } })]
-  const [text, first, ...others] = say({ state: 'hold', nodes, obstacle, stages: 5, stage: 2 })
+  const [text, first, ...others] = say({
+    state: 'hold',
+    nodes,
+    waits: [obstacle],
+    stages: 5,
+    stage: 2
+  })
   t.ok(text?.startsWith('v2 needs a person: it measures worse on a'))
   t.is(first, 'ota-publish why a')
   t.alike(others, ['ota-publish abort two', 'ota-publish widen two --to 3'])
   t.alike(
-    say({ state: 'hold', nodes: [canary()], obstacle }),
+    say({ state: 'hold', nodes: [canary()], waits: [obstacle] }),
     waits('a to pass it, before more nodes install it'),
     'a check that is only pending'
   )
@@ -128,18 +148,26 @@ test('a release that stays without passing is accepted only as an alternative, b
 
 test('a pause or an approval is ended only if nothing points at the release', (t) => {
   const obstacles = [
-    [{ kind: 'pause', isLastStep: false }, 'ota-publish resume two'],
-    [{ kind: 'widen' }, 'ota-publish widen two --to 2']
+    [{ kind: 'pause' }, 'ota-publish resume two'],
+    [{ kind: 'widen', stage: 2 }, 'ota-publish widen two --to 2']
   ] as const
   const rejecting = makeRow('a', { state: 'held', reason: statusReason('operator', '') })
   for (const [obstacle, command] of obstacles) {
-    const facts = { state: 'hold', stages: 3, obstacle }
+    const facts = { state: 'hold', stages: 3, waits: [obstacle] }
     t.is(say(facts)[1], command)
     t.alike(say({ ...facts, nodes: [failed] }).slice(1, 3), ['ota-publish why a', command])
     t.alike(say({ ...facts, nodes: [rejecting] }).slice(1, 3), ['ota-publish nodes', command])
   }
-  const obstacle = { kind: 'pause', isLastStep: true } as const
-  t.ok(say({ state: 'hold', canaries: 1, obstacle, nodes: [canary()] })[0]?.includes('by itself'))
+  const obstacle = { kind: 'pause' } as const
+  t.ok(
+    say({
+      state: 'hold',
+      canaries: 1,
+      isLastStep: true,
+      waits: [obstacle],
+      nodes: [canary()]
+    })[0]?.includes('by itself')
+  )
 })
 
 test('an operator is needed only if the rollout cannot do without that node', (t) => {
@@ -149,13 +177,10 @@ test('an operator is needed only if the rollout cannot do without that node', (t
   t.ok(say({ nodes: [held('b'), canary()], canaries: 1, good: 1 })[0]?.includes('by itself'))
   const facts = { nodes: [held('a'), makeRow('b')], canaries: 1 }
   t.alike(
-    say({ ...facts, awaitedNodes: { ...named('a'), action: 'report' } }),
+    say({ ...facts, next: nextStep('report') }),
     waits('the operator of a, but for a few hours at most')
   )
-  t.is(
-    say({ ...facts, failures: 1, awaitedNodes: { ...named('a'), action: 'retry' } })[0],
-    needed[0]
-  )
+  t.is(say({ ...facts, failures: 1, next: nextStep('retry') })[0], needed[0])
 })
 
 test('after a halt, abort comes first only while it moves a node', (t) => {
@@ -164,18 +189,21 @@ test('after a halt, abort comes first only while it moves a node', (t) => {
   t.alike(say(halted).slice(0, 2), ['v2 needs a person: it failed on a', 'ota-publish release DIR'])
   t.is(say(running)[1], 'ota-publish abort two')
   t.is(say({ ...running, isConversion: true })[1], 'ota-publish release DIR')
-  t.alike(
-    say({ state: 'halted', obstacle: { kind: 'lost', nodes: named('b', 'c') } }).slice(0, 2),
-    [
-      'v2 needs a person: its canaries b, c stopped answering after they installed it',
-      'ota-publish nodes'
-    ]
-  )
+  t.alike(say({ state: 'halted', waits: [{ kind: 'lost', nodes: named('b', 'c') }] }).slice(0, 2), [
+    'v2 needs a person: its canaries b, c stopped answering after they installed it',
+    'ota-publish nodes'
+  ])
 })
 
 test('in an open network, every way out of a failure is offered', (t) => {
-  const obstacle = { kind: 'failures', next: 'widen', excluded: ['old'], suspect: 'a' } as const
-  t.alike(say({ state: 'hold', failures: 1, nodes: [failed], obstacle }).slice(1), [
+  const obstacle = {
+    kind: 'signers',
+    isRetried: false,
+    next: 'widen',
+    excluded: ['old'],
+    suspect: 'a'
+  } as const
+  t.alike(say({ state: 'hold', failures: 1, nodes: [failed], waits: [obstacle] }).slice(1), [
     'ota-publish abort two',
     'ota-publish why a',
     'ota-publish widen two',

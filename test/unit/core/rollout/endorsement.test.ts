@@ -111,7 +111,7 @@ test('an endorsement that expires or never comes stalls the rollout until it is 
     fleet.run(hasExpired ? 9 * MINUTE : 23 * HOUR)
     t.not(view().phase, 'stalled')
     fleet.run(hasExpired ? 2 * MINUTE : 2 * HOUR)
-    t.alike([view().phase, view().reasons.length], ['stalled', 1])
+    t.alike([view().phase, view().waits.length], ['stalled', 1])
     fleet.deliver(endorse(release, { seq: 2 }))
     fleet.run(3 * HOUR)
     t.is(view().phase, 'completed')

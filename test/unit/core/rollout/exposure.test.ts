@@ -4,11 +4,12 @@ import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { withImmediate } from '../../../../lib/core/records/authority/pace-extension.ts'
 import { asHotfix, withoutStages } from '../../../../lib/core/rollout/plan/immediate-plan.ts'
-import { toShortZ32 } from '../../../../lib/core/trust/z32.ts'
+import { toShortZ32, toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { PresentFleet } from '../../../support/core/rollout/present-fleet.ts'
 import { makeArtifact, testNowMs } from '../../../support/core/statements.ts'
 import { quickPlanFile, stagesOf } from '../../../support/core/rollout/quick-plan.ts'
 import type { SimulatedNode } from '../../../support/core/rollout/simulated-fleet.ts'
+import { waitOfKind } from '../../../../lib/core/rollout/state/wait.ts'
 
 /** A fleet in which the release has had this long, and has a result on no node. */
 function inOutage(forMs = 3 * HOUR, { nodes = 5, open = false, isHotfix = false, plan = {} } = {}) {
@@ -37,10 +38,9 @@ test('a small plan reaches its canary and one replacement, and the status names 
     )!.decision!
     const gate = conditions.find(({ id }) => id === 'gate')!
     t.alike([view.phase, gate.ok], ['stalled', false])
-    for (const text of [view.reasons[0]!, gate.text]) {
-      t.ok(fleet.starters(release).every(({ key }) => text.includes(toShortZ32(key))))
-      t.ok(text.includes('ota-publish widen'))
-    }
+    const keys = fleet.starters(release).map(({ key }) => key)
+    t.alike(new Set(waitOfKind(view.waits, 'unpassed')?.nodes.keys), new Set(keys.map(toZ32)))
+    t.ok(keys.every((key) => gate.text.includes(toShortZ32(key))))
   }
 })
 
@@ -172,7 +172,7 @@ test('a staged plan reaches its first stage and one replacement', (t) => {
   const stages = canaries.map(({ stage }) => stage)
   t.is(stages.filter((stage) => stage > Math.min(...stages)).length, 1)
   t.ok(started() === stages.length && started() < 6)
-  t.ok(fleet.nodes[0]!.decision!.view.reasons.some((text) => text.startsWith('no further node')))
+  t.ok(waitOfKind(fleet.nodes[0]!.decision!.view.waits, 'unpassed'))
   fleet.isInOutage = () => false
   fleet.run(4 * HOUR, () => fleet.phases(release).join() === 'completed')
   t.alike(fleet.phases(release), ['completed'])

@@ -10,6 +10,7 @@ import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { MeasuringFleet } from '../../../support/core/rollout/measuring-fleet.ts'
 import type { SimulatedFleetOptions } from '../../../support/core/rollout/simulated-fleet.ts'
+import { waitOfKind } from '../../../../lib/core/rollout/state/wait.ts'
 
 const plan = compilePlan('intermittent', { nodes: 20 })
 const fleetOf = (options: Partial<SimulatedFleetOptions> = {}): MeasuringFleet => {
@@ -42,9 +43,8 @@ test('worse metrics hold the rollout, and a widen accepts them', (t) => {
   fleet.run(2 * DAY)
   t.is(fleet.phases, 'hold')
   t.ok(fleet.upgraded.length <= 2)
-  t.ok(fleet.nodes[0]?.decision?.view.reasons[0]?.includes('--to 2'))
-  const { reasons, remedy = 'none' } = fleet.nodes[0]!.decision!.view
-  t.ok(reasons[0]?.endsWith(`; ${remedy}`), remedy)
+  const { waits, stage } = fleet.nodes[0]!.decision!.view
+  t.alike([waits[0]?.kind, waitOfKind(waits, 'signers')?.next, stage], ['bad-results', 'widen', 1])
   fleet.analyse = () => ({ state: 'passed' })
   fleet.control(fleet.id, { action: 'widen', stage: 2 })
   fleet.run(DAY)

@@ -14,13 +14,12 @@ import {
   isInformed,
   newRun,
   stageByWeight,
-  suspensionReason,
+  findSuspension,
   turnMs,
   type RolloutContext
 } from '../../../../lib/core/rollout/progress/context.ts'
 import { smallPlanProgress } from '../../../../lib/core/rollout/progress/small-plan-progress.ts'
 import { isOutcomeDeferred } from '../../../../lib/core/rollout/reporting/fault-attribution.ts'
-import { reasonsToHold } from '../../../../lib/core/rollout/stages/hold-reasons.ts'
 import type { Health } from '../../../../lib/core/rollout/state/input.ts'
 import type { Run } from '../../../../lib/core/rollout/state/memory.ts'
 import { channelReleases } from '../../../../lib/core/rollout/state/release-facts.ts'
@@ -254,14 +253,6 @@ test('a few failures halt a rollback, which has no old version to compare with',
   t.alike(isHalted, [true, false])
 })
 
-test('a rise in resource use is a reason to hold servers, but not installations', (t) => {
-  const holds = [staged, intermittent].map((policy) => {
-    const fleet = doubtingFleet(policy)
-    return reasonsToHold(contextOf(fleet), runOf(fleet)).join().includes('resource use')
-  })
-  t.alike(holds, [true, false])
-})
-
 test('a new installation does not take a release that a report holds, however old it is', (t) => {
   const fleet = doubtingFleet(intermittent, { open: true })
   const { input } = contextOf(fleet)
@@ -315,7 +306,7 @@ test('a report on a newer release ends a rollout, unless anyone could have writt
 
 test('a node without room for reports waits, unless anyone could have filled it', (t) => {
   const reasons = [false, true].map((open) =>
-    suspensionReason(contextOf(fleetOf(small, { open }), { isFull: true }))
+    findSuspension(contextOf(fleetOf(small, { open }), { isFull: true }))
   )
-  t.alike(reasons, ['this node has no room for more reports', null])
+  t.alike(reasons, [{ kind: 'pool-full' }, null])
 })

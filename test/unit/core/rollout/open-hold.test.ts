@@ -11,6 +11,8 @@ import { MeasuringFleet } from '../../../support/core/rollout/measuring-fleet.ts
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { toShortZ32 } from '../../../../lib/core/trust/z32.ts'
 import { headUnder } from '../../../support/core/statements.ts'
+import { waitOfKind } from '../../../../lib/core/rollout/state/wait.ts'
+import { nextWiden } from '../../../../lib/core/problems/remedy.ts'
 
 function crashingFleet(
   preset: 'small' | 'short',
@@ -29,14 +31,14 @@ function crashingFleet(
   return new MeasuringFleet(options, policy)
 }
 
-function remedyOf({ nodes }: MeasuringFleet): string {
-  const { reasons = [], remedy = '' } = nodes[0]?.decision?.view ?? {}
-  return reasons.at(-1) === remedy ? remedy : ''
+function waysOut({ nodes }: MeasuringFleet) {
+  return waitOfKind(nodes[0]?.decision?.view.waits ?? [], 'signers')
 }
 
 function widenAsAdvised(fleet: MeasuringFleet): void {
-  const stage = Number(/--to (\d+)/.exec(remedyOf(fleet))?.[1] ?? 1)
-  fleet.control(fleet.id, { action: 'widen', stage })
+  const { stage, stages, small } = fleet.nodes[0]!.decision!.view
+  const advice = nextWiden('', stage, small ? 0 : stages)
+  fleet.control(fleet.id, { action: 'widen', stage: 'stage' in advice ? advice.stage : 1 })
 }
 
 for (const preset of ['small', 'short'] as const) {
@@ -47,7 +49,7 @@ for (const preset of ['small', 'short'] as const) {
     const exposed = fleet.upgraded.length
     t.ok(exposed > 0 && exposed <= fleet.nodes.length / 4, `${exposed} tried it`)
     t.is(fleet.phases, 'hold')
-    t.ok(remedyOf(fleet).includes('ota-publish widen'))
+    t.is(waysOut(fleet)?.next, 'widen')
 
     widenAsAdvised(fleet)
     fleet.run(DAY)
@@ -64,7 +66,7 @@ for (const preset of ['small', 'short'] as const) {
   test(`under plan ${preset}, one widen lets a good release pass the nodes that failed`, (t) => {
     let behaviour: Behaviour = 'crash'
     const fleet = crashingFleet(preset, true, () => behaviour)
-    fleet.run(9 * DAY, () => fleet.phases === 'hold' && remedyOf(fleet).includes('widen'))
+    fleet.run(9 * DAY, () => fleet.phases === 'hold' && waysOut(fleet)?.next === 'widen')
     const failed = fleet.upgraded.length
     behaviour = 'good'
     widenAsAdvised(fleet)
@@ -88,12 +90,12 @@ test('the advice names the key to exclude, and repeats earlier exclusions', (t) 
   const fleet = crashingFleet('small', true)
   fleet.run(HOUR)
   const first = fleet.upgraded[0]!
-  const command = `resume ${toShortZ32(fleet.id)} --exclude ${toShortZ32(first.key)}`
-  t.ok(remedyOf(fleet).endsWith(command))
+  t.alike([waysOut(fleet)?.excluded, waysOut(fleet)?.suspect], [[], toShortZ32(first.key)])
   fleet.control(fleet.id, { action: 'resume', resume: 1, exclude: [first.key] })
   fleet.run(HOUR)
   const second = fleet.upgraded.find((node) => node !== first)!
-  t.ok(remedyOf(fleet).endsWith(`${command} --exclude ${toShortZ32(second.key)}`))
+  t.alike(waysOut(fleet)?.excluded, [toShortZ32(first.key)])
+  t.is(waysOut(fleet)?.suspect, toShortZ32(second.key))
 })
 
 test('a plan that was signed without the extension keeps its time limit', (t) => {
@@ -104,16 +106,14 @@ test('a plan that was signed without the extension keeps its time limit', (t) =>
 
 test('once every node has failed, the advice is a resume, since a widen would start none', (t) => {
   const fleet = crashingFleet('small', true)
-  const name = toShortZ32(fleet.id)
   for (const _ of fleet.nodes.slice(1)) {
     fleet.run(HOUR)
-    t.ok(remedyOf(fleet).includes(`to go on, run: ota-publish widen ${name};`))
+    t.is(waysOut(fleet)?.next, 'widen')
     widenAsAdvised(fleet)
   }
   fleet.run(HOUR)
   t.is(fleet.upgraded.length, fleet.nodes.length)
-  t.absent(remedyOf(fleet).includes('widen'))
-  t.ok(remedyOf(fleet).includes(`to try it again, run: ota-publish resume ${name};`))
+  t.is(waysOut(fleet)?.next, 'retry')
 })
 
 test("an operator's rollback that is reported is not called a failure of the release", (t) => {
@@ -122,6 +122,7 @@ test("an operator's rollback that is reported is not called a failure of the rel
   const node = fleet.upgraded[0]!
   node.ownUpgrade = { ...node.ownUpgrade!, state: 'failed', cause: 'taken-back', tries: 2 }
   fleet.run(10 * MINUTE)
-  const { reasons, failures, rejections } = node.decision!.view
-  t.alike([reasons[0], failures, rejections], ['it was rejected on this node', 1, 1])
+  const { waits, failures, rejections } = node.decision!.view
+  const { nodes, rejected } = waitOfKind(waits, 'failed')!
+  t.alike([nodes.count, rejected.count, failures, rejections], [0, 1, 1, 1])
 })

@@ -68,8 +68,8 @@ test('lost canaries are the cause of their halt', (t) => {
   const view = { ...emptyView, small: true, canaries: 2 }
   const obstacle = { kind: 'lost', nodes: { names: [], keys: [], count: 2 } } as const
   const lost = '2 canaries stopped answering after they installed it'
-  t.is(haltEvidence({ ...view, obstacle }, null), lost)
-  t.is(haltEvidence({ ...view, obstacle, small: false }, null), lost)
+  t.is(haltEvidence({ ...view, waits: [obstacle] }, null), lost)
+  t.is(haltEvidence({ ...view, waits: [obstacle], small: false }, null), lost)
   t.is(haltEvidence(view, null), 'no result from 2 canaries', 'once they are back')
 })
 

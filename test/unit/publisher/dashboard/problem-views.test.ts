@@ -98,8 +98,8 @@ test('progress names a few awaited nodes, and a log does not repeat it when they
   const keys = ['ybndrfg8', 'ejkmcpqx', 'ot1uwisz', 'a345h769', 'b59jro6e']
   const clausesOf = (from: number) => {
     const names = keys.slice(from).map((key, i) => (i === 1 ? key : `web, ${from + i} (${key})`))
-    const awaitedNodes = { names, keys: [], count: names.length + 11, action: 'report' } as const
-    const view = { ...emptyView, awaitedNodes }
+    const nodes = { names, keys: [], count: names.length + 11 }
+    const view = { ...emptyView, next: { kind: 'nodes', action: 'report', nodes } as const }
     const fields = { isFirst: false, peers: 1, outcome: null, shadows: null, scale: 1 }
     const rollout = { ...fields, release: 'two', label: 'v2', view, nodes: [makeRow('a')] }
     return summarizeRollout(rollout, 'baking')

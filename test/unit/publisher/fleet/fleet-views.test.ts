@@ -2,7 +2,6 @@ import test from 'brittle'
 import { alloc, toHex } from '../../../../lib/core/base/bytes.ts'
 import { countLine, nodeTable } from '../../../../lib/cli/publish/output/nodes.ts'
 import { joinClauses } from '../../../../lib/publisher/dashboard/page/wording.ts'
-import { observedOutlook } from '../../../../lib/publisher/fleet/rollout-outlook.ts'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
 import { planSentence, timeLeftText } from '../../../../lib/cli/publish/output/plan.ts'
 import { openMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
@@ -189,32 +188,6 @@ test('status says what is in service, what is rolling out and what is queued', (
     'queued      3.0.0  three',
     'nodes       1 node: 1 waiting'
   ])
-})
-
-test('status names the command that ends a rollout once, whatever the words of its advice', (t) => {
-  const fleet = makeFleet('stalled')
-  const abortsWith = (view: object, nodes = [makeRow('a')]): readonly string[] => {
-    const fields = { isFirst: false, peers: 1, outcome: null, shadows: null, scale: 1, nodes }
-    const rollout = { ...fields, release: 'two', label: 'v2', view: { ...emptyView, ...view } }
-    const channel = { channel: 'stable', releases: [], rollout: null, inService: null, nodes }
-    const outlook = observedOutlook(rollout, 'stalled', channel)!
-    const rollouts = [
-      { ...fleet.rollouts[0]!, outlook, clauses: summarizeRollout(rollout, 'stalled') }
-    ]
-    return statusLines({ ...fleet, rollouts }).flatMap(
-      (line) => /abort two|END IT/.exec(line) ?? []
-    )
-  }
-  const failed = [makeRow('a', { state: 'failed', target: 'two' })]
-  for (const nodes of [undefined, failed]) {
-    t.alike(abortsWith({ reasons: ['it is late'] }, nodes), ['abort two'])
-    t.alike(abortsWith({ reasons: ['it is late', 'END IT'], remedy: 'END IT' }, nodes), [
-      'abort two'
-    ])
-    t.alike(abortsWith({ reasons: ['memory rose; END IT'], hasResourceHold: true }, nodes), [
-      'abort two'
-    ])
-  }
 })
 
 test('a release that every node installed out of turn is complete', (t) => {

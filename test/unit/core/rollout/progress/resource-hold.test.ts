@@ -7,10 +7,12 @@ import {
   passesInThreeMinutes,
   type Analyse
 } from '../../../../support/core/rollout/measuring-fleet.ts'
+import { waitOfKind } from '../../../../../lib/core/rollout/state/wait.ts'
 
 const hold = 'memory rose from 50 to 400 MB'
 const leaks: Analyse = (node, ageMs) => ({ ...passesInThreeMinutes(node, ageMs), hold })
-const reasons = (fleet: MeasuringFleet) => fleet.nodes[0]?.decision?.view.reasons.join('; ') ?? ''
+const findingOf = (fleet: MeasuringFleet) =>
+  waitOfKind(fleet.nodes[0]?.decision?.view.waits ?? [], 'finding')?.finding
 
 for (const [nodes, stage] of [
   [1, 1],
@@ -22,13 +24,11 @@ for (const [nodes, stage] of [
     fleet.analyse = leaks
     fleet.until('hold')
     fleet.advance(5 * MINUTE)
-    t.absent(/rose|widen/.test(reasons(fleet)), 'without a status, the cause is unknown')
+    t.is(findingOf(fleet), null, 'without a status, the cause is unknown')
     fleet.reportedHold = hold
     fleet.advance(5 * MINUTE)
     const exposed = fleet.upgraded.length
-    t.ok(/400 MB on .*ota-publish widen \w+/.test(reasons(fleet)))
-    t.is(reasons(fleet).includes('--to 2'), stage === 2)
-    t.ok(fleet.nodes[0]?.decision?.view.hasResourceHold)
+    t.is(findingOf(fleet), hold)
     t.ok(fleet.until('stalled') < 75)
     t.is(fleet.upgraded.length, exposed)
     t.is(fleet.running(fleet.id), exposed, 'a hold rolls nothing back')
