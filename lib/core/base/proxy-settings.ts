@@ -40,15 +40,6 @@ export function ignoredProxyNote(url: URL, env: Environment): string {
   return isIgnored ? '; ALL_PROXY is ignored, because it is not an HTTP proxy' : ''
 }
 
-/** Whether only `ALL_PROXY` names a proxy for `url`. Since 0.18.0 ignored it, a direct route may be meant. */
-export function hasOnlyGeneralProxy(url: URL, env: Environment): boolean {
-  return settingFor(url, env).name === 'ALL_PROXY' && proxyFor(url, env) !== null
-}
-
-export function withoutProxy(env: Environment): Environment {
-  return { ...env, no_proxy: '*' }
-}
-
 /** The variable that names the proxy for this scheme. It takes precedence over `ALL_PROXY`. */
 export function proxyVariable(url: URL): string {
   return url.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY'

@@ -1,14 +1,12 @@
 /** Sends an HTTP request over a connection from `dial.ts`. */
 import { Agent, request, type ClientRequestArgs, type IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import { attempt, isOtaError, orNull, OtaError } from '../../core/base/errors.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import {
   authorityFiles,
-  hasOnlyGeneralProxy,
   ignoredProxyNote,
   proxyFor,
-  withoutProxy,
   type Environment
 } from '../../core/base/proxy-settings.ts'
 import { SECOND } from '../../core/base/units.ts'
@@ -48,9 +46,6 @@ class RouteAgent extends Agent {
   }
 }
 
-/** What proxies answer for a host that they may not or cannot reach. */
-const refusals: readonly unknown[] = [401, 403, 405, 500, 502, 503, 504]
-
 const agent = new RouteAgent({ keepAlive: true, timeout: 5 * SECOND })
 
 /**
@@ -58,32 +53,6 @@ const agent = new RouteAgent({ keepAlive: true, timeout: 5 * SECOND })
  * `NO_PERMISSION` if the proxy refuses its login, and `CONFIG_INVALID` for a bad proxy setting.
  */
 export async function sendRequest(url: URL, options: HttpRequest): Promise<IncomingMessage> {
-  if (!hasOnlyGeneralProxy(url, options.env)) return await sendOnce(url, options)
-  return await sendByEitherRoute(url, () => options)
-}
-
-/**
- * Like `sendRequest`, but tries directly if the proxy fails or refuses. If the server is unreachable
- * that way too, the proxy's result stands. `prepare` is called for each attempt.
- */
-export async function sendByEitherRoute(
-  url: URL,
-  prepare: () => HttpRequest
-): Promise<IncomingMessage> {
-  const options = prepare()
-  if (attempt(() => proxyFor(url, options.env)) === null) return await sendOnce(url, options)
-  const first = await attempt(() => sendOnce(url, options))
-  // An answer through a tunnel is the server's own.
-  if (!isOtaError(first) && (url.protocol === 'https:' || !refusals.includes(first.statusCode)))
-    return first
-  const direct = await orNull(() => sendOnce(url, { ...prepare(), env: withoutProxy(options.env) }))
-  if (direct !== null && !isOtaError(first)) first.destroy()
-  const result = direct ?? first
-  if (isOtaError(result)) throw result
-  return result
-}
-
-async function sendOnce(url: URL, options: HttpRequest): Promise<IncomingMessage> {
   const proxy = proxyFor(url, options.env)
   try {
     const response = await send(url, proxy, options)

@@ -5,7 +5,7 @@ import { fromText, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { VERSION } from '../../core/base/package-version.ts'
 import { SECOND } from '../../core/base/units.ts'
-import { sendByEitherRoute } from '../../net/dial/http-request.ts'
+import { sendRequest } from '../../net/dial/http-request.ts'
 import { retryDelayMs } from '../../net/feed/mirror/http-response.ts'
 import type { FleetEvent } from './events.ts'
 import { webhookBody, type WebhookFormat } from './webhook-formats.ts'
@@ -41,8 +41,7 @@ export async function postEvent(
   nowMs: number
 ): Promise<WebhookResponse> {
   const payload = webhookBody(format, event)
-  // The shell's proxy is often meant only for the internet, while the receiver is internal.
-  const response = await sendByEitherRoute(url, () => ({
+  const response = await sendRequest(url, {
     method: 'POST',
     headers: {
       'content-type': 'application/json',
@@ -52,7 +51,7 @@ export async function postEvent(
     body: payload,
     env: process.env,
     signal: AbortSignal.timeout(requestTimeoutMs)
-  }))
+  })
   const { statusCode = 0 } = response
   const body = statusCode > 299 || format === 'teams' ? await readStart(response) : ''
   response.destroy()

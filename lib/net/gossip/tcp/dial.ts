@@ -1,13 +1,11 @@
 /** Opens the TCP connection to a peer. Loaded on the first dial. */
 import type { Socket } from 'node:net'
-import { orNull, OtaError } from '../../../core/base/errors.ts'
+import { OtaError } from '../../../core/base/errors.ts'
 import { isLoopback } from '../../../core/base/loopback.ts'
 import {
-  hasOnlyGeneralProxy,
   ignoredProxyNote,
   proxyFor,
   withoutBrackets,
-  withoutProxy,
   type Environment
 } from '../../../core/base/proxy-settings.ts'
 import { describeFailure, dial } from '../../dial/dial.ts'
@@ -39,10 +37,6 @@ export async function dialTcp(target: HostPort, options: DialOptions): Promise<S
   try {
     return await dial(url, { proxy, env, signal })
   } catch (cause) {
-    const mayGoDirect = hasOnlyGeneralProxy(url, env) && !signal.aborted
-    const direct =
-      mayGoDirect && (await orNull(() => dialTcp(target, { ...options, env: withoutProxy(env) })))
-    if (direct) return direct
     const reason = describeFailure(cause) + ignoredProxyNote(url, env)
     const text = proxy === null ? reason : `the proxy ${proxy.host}: ${reason}`
     throw new OtaError('NO_PEERS', text, { cause })

@@ -141,7 +141,7 @@ test('the advice after a 407 fits what was given and what the proxy offers', asy
   }
 })
 
-test('what 0.18.0 reached directly is still reached if the proxy refuses', async (t) => {
+test('nothing goes around a proxy that fails or refuses', async (t) => {
   const methods: unknown[] = []
   const server = createServer(binary).on('request', ({ method }) => methods.push(method))
   const port = Number((await listen(t, server)).split(':')[1])
@@ -154,10 +154,11 @@ test('what 0.18.0 reached directly is still reached if the proxy refuses', async
     createServer((_, response) => response.writeHead(403).end())
   )
   const asksLogin = (await startProxy(t, { challenge: 'Basic' })).at
-  for (const at of [forbids, asksLogin, `127.0.0.1:${closedPort}`, 'socks5://127.0.0.1']) {
-    t.is(await reached({ ALL_PROXY: at }), 'peer GET POST', at)
-    t.is(await reached({ http_proxy: at, https_proxy: at }), 'POST', at)
+  for (const at of [forbids, asksLogin, `127.0.0.1:${closedPort}`]) {
+    t.is(await reached({ ALL_PROXY: at }), '', at)
+    t.is(await reached({ http_proxy: at, https_proxy: at }), '', at)
   }
+  t.is(await reached({ ALL_PROXY: 'socks5://127.0.0.1' }), 'peer GET POST', 'SOCKS is ignored')
   t.is(await reached({ ALL_PROXY: (await startProxy(t)).at }), 'peer', 'a working proxy is used')
 })
 
