@@ -60,7 +60,7 @@ const dropInName = /^\d\d-.*\.toml$/
 const hiddenOrBackup = /^[.#]|~$|\.(?:bak|old|orig|disabled|dpkg-\w+|rpm\w+)$/
 
 /** `0.32` for `since-0.32.toml`, which earlier versions skip. Null for any other name. */
-export function dropInVersion(name: string): string | null {
+function dropInVersion(name: string): string | null {
   return /^since-(\d+\.\d+)\.toml$/.exec(name)?.[1] ?? null
 }
 

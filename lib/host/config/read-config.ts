@@ -17,7 +17,6 @@ import {
   type ConfigError
 } from './layers.ts'
 import { findNearest, indexKeyLines } from './key-lines.ts'
-import { fallbackErrors, hasSelfUpdate } from './self-update.ts'
 import { knownKeys, schema, type NodeConfig } from './schema.ts'
 
 /** The configuration, and the origin of each explicitly set key. */
@@ -96,8 +95,6 @@ export async function validateConfig(inputs: ConfigInputs): Promise<ConfigValida
   for (const key of keysWithZeroByte(merged)) {
     errors.push({ ...locateKey(key, { origins, sources: all }), text: 'the value has a zero byte' })
   }
-  if (result.success && hasSelfUpdate(result.output))
-    errors.push(...fallbackErrors(inputs.file, sources))
   if (errors.length > 0 || !result.success) return { loaded: null, errors }
   const warnings = settingWarnings(result.output).map(({ key, text }) => ({
     ...locateKey(key, { origins, sources: all }),
