@@ -50,8 +50,6 @@ import {
   type StatusReason
 } from '../../core/records/status-reason.ts'
 import { ReportedResponsibility } from './reported-responsibility.ts'
-import { ReportedStall } from './reported-stall.ts'
-import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
 import { messageWithErrno } from '../../core/base/format-text.ts'
 
 /** Gossips the node's status and serves its failures, as far as its policy allows. */
@@ -66,19 +64,13 @@ export function publishStatus(
 ): Closable {
   const { failures, services } = deployer
   const { command } = deployer.folders
-  const { authority, config, identity, pool } = context
+  const { config, identity, pool } = context
   shareFailures(context, gossip, deployer, () => checkFailures(deployer, node.runs()))
   const responsibility = new ReportedResponsibility(
     context.clock,
     () => deployer.responsibility,
     () => gossip.status.refresh()
   )
-  const stall = new ReportedStall({
-    ownKey: identity.pair.key,
-    steadyMs: () => context.clock.steadyMs(),
-    members: () => gossip.status.table.list().filter(({ key }) => pool.memberOf(key) !== null),
-    resumeOf: (release) => resumeNumber(authority.trustState, release)
-  })
   const read = async () => {
     const [status, why] = await Promise.all([node.status(), node.why(null)])
     const name = publicName(config, status.member && networkRules(pool).knowsMembers)
@@ -90,7 +82,6 @@ export function publishStatus(
     const isIdle = report.state === 'running' || report.state === 'waiting'
     return {
       ...withCommandPhase(report, command.phase),
-      rollout: stall.rolloutOf(report, status.rollout?.treated ?? 0),
       processes: context.processes?.shared,
       runningProcesses: context.processes?.running,
       pace: node.pace,
