@@ -15,7 +15,7 @@ export interface DaemonRequest {
   readonly withinMs?: number
 }
 
-/** Sends a request. Rejects with the daemon's error, or `NO_PEERS` if it is unreachable or too slow. */
+/** Sends a request. Rejects with the daemon's error, `NO_PEERS` if it is unreachable, or `TIMEOUT`. */
 export function callDaemon(socket: string, call: DaemonRequest): Promise<object> {
   return new Promise((resolve, reject) => {
     const message = request(
@@ -29,10 +29,9 @@ export function callDaemon(socket: string, call: DaemonRequest): Promise<object>
     )
     const withinMs = call.withinMs ?? defaultTimeoutMs
     message.setTimeout(withinMs, () => {
-      // Released programs expect this code for a time-out too.
       const text = `the daemon is running, but has not finished the request in ${formatDuration(withinMs)}`
       reject(
-        new OtaError('NO_PEERS', text, { hint: 'it may still do so; see: ota-node logs --events' })
+        new OtaError('TIMEOUT', text, { hint: 'it may still do so; see: ota-node logs --events' })
       )
       message.destroy()
     })

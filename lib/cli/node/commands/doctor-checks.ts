@@ -46,7 +46,7 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
     ...(await checkZoneData(disk, env['TZDIR']))
   ]
   const builds = config.policy.build ? [await checkBuildTools()] : []
-  const report = await orNull(() => queryDaemon(context), 'NO_PEERS')
+  const report = await orNull(() => queryDaemon(context))
   const { status = null, feeds = [] } = report ?? {}
   const trustState = (await readHomeAuthority(disk, home))?.trustState ?? null
   const network = diagnoseNetwork({ nowMs: Date.now(), status, feeds, trustState, config })

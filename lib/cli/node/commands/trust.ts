@@ -14,7 +14,7 @@ import { realDisk } from '../../../host/system/disk.ts'
 
 /** `ota-node trust`: prints the trust state from the daemon, or else from the home's files. */
 export async function trust(context: CommandContext): Promise<CommandResult> {
-  const fromDaemon = await orNull(() => askDaemon<TrustDump>(context, '/trust'), 'NO_PEERS')
+  const fromDaemon = await orNull(() => askDaemon<TrustDump>(context, '/trust'))
   const dump = fromDaemon ?? (await dumpFromFiles(context, realDisk()))
   // The dump is plain JSON, but its type has no index signature.
   const data = dump as unknown as OutputValue

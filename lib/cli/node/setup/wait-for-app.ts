@@ -73,7 +73,7 @@ export async function waitForApp(
     if (dht?.state === 'warn' && !hasWarned) out.warn(`${dht.text}; ${dht.next}`)
     hasWarned ||= dht?.state === 'warn'
     // Null if the daemon has just restarted.
-    const why = await orNull(() => askDaemon<NodeWhy>(context, '/why/'), 'NO_PEERS')
+    const why = await orNull(() => askDaemon<NodeWhy>(context, '/why/'))
     if (why === null) continue
     const state = judgeStart(status, why)
     const nowMs = performance.now()

@@ -262,5 +262,5 @@ test('a slow request is not reported as a missing daemon', async (t) => {
   node.respond = () => new Promise(() => {})
   const call = callDaemon(socket, { method: 'GET', path: '/status', withinMs: 50 })
   await t.exception(call, /the daemon is running, but has not finished the request/)
-  t.ok(isOtaError(await call.catch((error: unknown) => error), 'NO_PEERS'))
+  t.ok(isOtaError(await call.catch((error: unknown) => error), 'TIMEOUT'))
 })
