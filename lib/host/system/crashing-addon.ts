@@ -1,25 +1,30 @@
-/** Finds the version of an addon that ends Node 20 with a segmentation fault, before anything loads it. */
+/** Finds the version of an addon that ends an older Node with a segmentation fault, before anything loads it. */
 import { existsSync, readFileSync, realpathSync, writeSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { OtaError } from '../../core/base/errors.ts'
 import { bestEffort } from './system-errors.ts'
 
-const addon = { name: 'fs-native-extensions', crashes: '1.6.0', works: '1.5.1' }
+const addon = { name: 'fs-native-extensions', crashes: '1.6.0', works: '1.5.1', nodeApi: 10 }
 /** Upswell pins the addon, but these packages take the version that an app's project has hoisted. */
 const toDeviceFile = ['corestore', 'hypercore', 'hypercore-storage', 'device-file']
 const chains = [
   [...toDeviceFile, addon.name],
   [...toDeviceFile, 'fd-lock', addon.name]
 ]
-const problem = `${addon.name} ${addon.crashes}, which corestore loads, crashes Node 20`
-const remedy = `run "npm install --save-exact ${addon.name}@${addon.works}" in your project, or use Node 22`
+const problem = `${addon.name} ${addon.crashes}, which corestore loads, crashes Node ${process.versions.node}`
+const remedy = `run "npm install --save-exact ${addon.name}@${addon.works}" in your project, or use Node 24, or Node 22 from 22.14 on`
 
 const ownFolder = (): string => dirname(fileURLToPath(import.meta.url))
 
-/** Throws `HOST_UNSUPPORTED` if Upswell's own corestore would crash. */
+/** Null unless Upswell's own corestore would crash. */
+export function findCrashingAddon(): { readonly message: string; readonly hint: string } | null {
+  return wouldCrash(ownFolder) ? { message: problem, hint: remedy } : null
+}
+
+/** Throws `HOST_UNSUPPORTED`. Node prints only the message of an uncaught error, so it has the remedy. */
 export function refuseCrashingAddon(): void {
-  if (!wouldCrash(ownFolder)) return
+  if (findCrashingAddon() === null) return
   throw new OtaError('HOST_UNSUPPORTED', `${problem}: ${remedy}`, { hint: remedy })
 }
 
@@ -34,7 +39,7 @@ export function warnOfCrashingAddon(): void {
 }
 
 function wouldCrash(importer: () => string): boolean {
-  if (!process.versions.node.startsWith('20.')) return false
+  if (Number(process.versions['napi']) >= addon.nodeApi) return false
   try {
     return chains.some((chain) => {
       const manifest = join(chain.reduce(locate, importer()), 'package.json')

@@ -1,4 +1,4 @@
-// Node 20 ends with SIGSEGV when it loads fs-native-extensions 1.6.0, and so does this stand-in.
+// Without Node-API 10, loading fs-native-extensions 1.6.0 ends with SIGSEGV. So does this stand-in.
 import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
@@ -7,7 +7,8 @@ import { installVersions, offlineOptions } from '../../support/library/installed
 import { distPath, repoRoot } from '../../support/paths.ts'
 
 const chain = ['corestore', 'hypercore', 'hypercore-storage', 'device-file', 'fd-lock']
-const remedy = /fs-native-extensions 1\.6\.0.*npm install --save-exact fs-native-extensions@1\.5\.1/
+const remedy =
+  /fs-native-extensions 1\.6\.0.*npm install --save-exact fs-native-extensions@1\.5\.1/s
 
 const inRepo = (name: string) => join(repoRoot, 'node_modules', name)
 const filter = (path: string) => !/\.(?:map|d\.ts)$/.test(path)
@@ -17,6 +18,7 @@ async function projectWith(t: TestContext, hoisted: string, nested: readonly str
   const project = await t.tmp()
   const inProject = (...path: string[]) => join(project, 'node_modules', ...path)
   cpSync(distPath('lib'), inProject('upswell/dist/lib'), { recursive: true, filter })
+  cpSync(distPath('bin'), inProject('upswell/dist/bin'), { recursive: true, filter })
   cpSync('package.json', inProject('upswell/package.json'))
   for (const folder of ['upswell/node_modules', 'fs-native-extensions'])
     mkdirSync(inProject(folder))
@@ -32,8 +34,8 @@ async function projectWith(t: TestContext, hoisted: string, nested: readonly str
       : `module.exports = require(${JSON.stringify(inRepo('fs-native-extensions'))})`
   writeFileSync(inProject('fs-native-extensions/index.js'), source)
   writeFileSync(inProject('fs-native-extensions/package.json'), `{ "version": "${hoisted}" }`)
-  return async (code: string, node = '20.19.0') => {
-    const claim = `Object.defineProperty(process.versions, 'node', { value: '${node}' });`
+  return async (code: string, nodeApi = '9') => {
+    const claim = `Object.defineProperty(process.versions, 'napi', { value: '${nodeApi}' });`
     return await runScript(project, claim + code, process.execPath)
   }
 }
@@ -48,6 +50,12 @@ test(
       const { end, stderr } = await run(`await import('${entry}'); await import('corestore')`)
       t.is(end, 1, entry)
       t.ok(remedy.test(stderr), entry)
+    }
+    for (const program of ['ota-node', 'ota-publish']) {
+      const { end, stderr, lines } = await run(`process.argv.push('status', '--json')
+        await import('./node_modules/upswell/dist/bin/${program}.js')`)
+      t.ok(end === 2 && remedy.test(stderr), `${program}: ${stderr}`)
+      t.is((JSON.parse(lines[0] ?? '') as { code: string }).code, 'HOST_UNSUPPORTED')
     }
     const before = await run("await import('upswell/updater'); await import('corestore')")
     t.ok(remedy.test(before.stderr), "the message comes before the app's own import")
@@ -71,6 +79,6 @@ test('nothing is refused where the addon cannot crash', { timeout: 120_000 }, as
   const run = await projectWith(t, '1.6.0', chain)
   const unused = await run(load)
   t.ok(unused.end === 0 && remedy.test(unused.stderr), "only the app's own corestore would crash")
-  const newer = await run(load, '22.12.0')
-  t.alike([newer.end, newer.stderr], [0, ''], 'another Node')
+  const newer = await run(load, '10')
+  t.alike([newer.end, newer.stderr], [0, ''], 'a newer Node-API')
 })
