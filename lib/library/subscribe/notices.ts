@@ -77,9 +77,12 @@ function whyRequired(
       : floors(trustState, self.channel).some(({ release: { body } }) =>
           isOlderRelease({ label: label ?? '', channel: self.channel }, body.label)
         )
-  if (isBelowFloor) return 'floor'
+  // A floor outlasts a halt of its release, and then leaves nothing to install.
+  const hasUpdate = pending.some((known) => refusals(trustState, known.id).floor === null)
+  if (isBelowFloor && hasUpdate) return 'floor'
   if (act.tag === 'rollback' || (act.tag === 'upgrade' && act.ground === 'restore'))
     return 'rollback'
+  if (!hasUpdate) return undefined
   // A later release contains a hotfix that the program has missed, unless that was rolled back.
   const undone = pending.flatMap((known) => rolledBackBy(trustState, known) ?? []).map(toHex)
   const urgent = pending.find((known, index) =>

@@ -46,6 +46,25 @@ test('a hotfix that was aborted is not required', async (t) => {
   t.is(installation.result?.required, undefined)
 })
 
+test('a floor is required only while a release that meets it can be installed', async (t) => {
+  const floor = { floor: { tag: 'self' } } as const
+  const [hub, installation] = await install()
+  const required = async (): Promise<unknown> => {
+    await installation.run()
+    return installation.result?.required
+  }
+  const hotfix = await hub.release('good', asHotfix(plan))
+  const stopped = await hub.release('good', plan, { ...floor, supersedes: hotfix.id })
+  await hub.abort(stopped)
+  t.is(await required(), undefined, 'nor is a hotfix below that floor')
+  const crashing = await hub.release('throws at start', withoutStages(plan), floor)
+  t.is(await required(), 'floor')
+  for (let runs = 0; runs < 6; runs++) await installation.run()
+  t.alike([installation.runs?.label, await required()], ['1.0.1', undefined], 'it has failed here')
+  await hub.release('good', plan, { supersedes: crashing.id })
+  t.is(await required(), 'floor', 'a later release meets it')
+})
+
 test('a release waits for a newer installer, whether or not its statement says so', async (t) => {
   for (const isUnstated of [false, true]) {
     const [hub, installation] = await install()
