@@ -29,7 +29,7 @@ export type Incompatibility = {
 
 /** What a program may want to tell its user. Upswell does not act on it. */
 export type Notices = {
-  /** The running version is below a floor, or the update is a hotfix or a rollback. */
+  /** There is an update, and the running version is below a floor, or the update is a hotfix or a rollback. */
   readonly required?: 'floor' | 'hotfix' | 'rollback'
   /** The newest release cannot run here. */
   readonly incompatible?: Incompatibility
@@ -255,8 +255,8 @@ export interface Subscription extends AsyncIterable<SubscriptionEvent> {
   /** The id last passed to `running`, even before a restart; null if none. */
   runs(): string | null
   /**
-   * Reports that a release failed. It gets no further `turn`, except for the single retry in a
-   * small fleet or with `retryFailed`, and after a resume. If it was running, the app is assumed to
+   * Reports that a release failed. It gets one more `turn` if the plan asks for that or the
+   * rollout completes, and others after a resume. If it was running, the app is assumed to
    * be back on the previous release. A member's failure is published, and enough failures halt the
    * rollout. The signers can read `message` if failures are shared; see `shareFailures`.
    */
@@ -304,7 +304,7 @@ export interface SubscribeOptions {
   readonly allowDowngrade?: boolean
   /**
    * Whether a release that has failed here gets one more attempt once its rollout has completed.
-   * Default: false for `subscribe`, and true for the updater.
+   * Default: true.
    */
   readonly retryFailed?: boolean
   /** Default: the current platform, such as `linux-x64`. */
@@ -350,7 +350,7 @@ export interface SubscribeOptions {
   readonly swarm?: OwnSwarm
   /** `HOST:PORT#KEY` or `tcp://HOST:PORT#KEY` of peers that are always dialled. */
   readonly peers?: readonly string[]
-  /** DHT nodes to replace the public ones, as `HOST:PORT` or objects. Empty: use only `peers`. */
+  /** DHT nodes to replace the public ones, as `HOST:PORT` or objects. Empty or `'none'`: use only `peers`. */
   readonly bootstrap?: BootstrapNodes
   /** Address to bind; on a loopback address nothing leaves the machine. Default: all. */
   readonly host?: string

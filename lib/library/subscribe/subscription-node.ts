@@ -348,7 +348,7 @@ export class SubscriptionNode extends Resource {
     const { authority, memory } = this.components
     const lifted = afterRetries(memory.value, {
       nowMs,
-      needsResume: this.#options.retryFailed !== true,
+      needsResume: this.#options.retryFailed === false,
       isCompleted: (release) => hasCompleted(memory.value, release),
       resumeOf: (release) => resumeNumber(authority.trustState, fromZ32(release))
     })

@@ -117,8 +117,7 @@ export class Session extends Resource implements OnlineSession {
     const nodeOptions = {
       ...options,
       ...installerOf(options),
-      folder: store.path('network'),
-      retryFailed: options.retryFailed !== false
+      folder: store.path('network')
     }
     const nodeDeps = { platform: this.#platform, events, driver }
     this.#node = this.own(new SubscriptionNode(io, nodeOptions, nodeDeps))

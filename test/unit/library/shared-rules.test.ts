@@ -127,10 +127,10 @@ test('a resume gives a subscriber new turns, and its success counts', async (t) 
   )
 })
 
-test('a completion gives a subscriber another turn only with retryFailed', async (t) => {
+test('a completion gives a subscriber another turn, unless retryFailed is false', async (t) => {
   for (const [options, turns] of [
-    [{}, 1],
-    [{ retryFailed: true }, 2]
+    [{}, 2],
+    [{ retryFailed: false }, 1]
   ] as const) {
     const program = await SimulatedSubscriber.create(options)
     const version = await program.hub.release('good', onePlan)
