@@ -74,12 +74,18 @@ export interface ModelConnection {
   destroyed: boolean
 }
 
+interface ModelPeer {
+  readonly publicKey: Bytes
+  readonly explicit: boolean
+  readonly topics: Bytes[]
+}
+
 export class ModelSwarm extends EventEmitter {
   readonly keyPair: { readonly publicKey: Bytes }
   readonly name: string
   readonly maxPeers = 64
   readonly connections = new Set<ModelConnection>()
-  readonly peers = new Map<string, { banned: false; explicit: boolean; topics: Bytes[] }>()
+  readonly peers = new Map<string, ModelPeer>()
   readonly dht = {
     lookup: (topic: Bytes) => Object.assign(this.#network.lookup(topic), { destroy() {} })
   }
@@ -122,14 +128,20 @@ export class ModelSwarm extends EventEmitter {
   }
 
   joinPeer(key: Bytes): void {
-    const name = toHex(key)
-    const isKnown = this.peers.has(name)
-    this.#know(name).explicit = true
-    if (!isKnown) void this.#dial(this.#network.swarms.get(name)!)
+    if (!this.peers.has(toHex(key))) this._connect(this._upsertPeer(key))
   }
 
-  leavePeer(key: Bytes): void {
-    this.peers.get(toHex(key))!.explicit = false
+  readonly _firewall = (): boolean => false
+  readonly _allConnections = { has: (key: Bytes) => this.peers.has(toHex(key)) }
+
+  _upsertPeer(publicKey: Bytes): ModelPeer {
+    const peer = this.peers.get(toHex(publicKey)) ?? { publicKey, explicit: false, topics: [] }
+    this.peers.set(toHex(publicKey), peer)
+    return peer
+  }
+
+  _connect({ publicKey }: ModelPeer): void {
+    void this.#dial(this.#network.swarms.get(toHex(publicKey))!)
   }
 
   /** Inbound connections are accepted whatever `maxPeers` is. */
@@ -158,12 +170,6 @@ export class ModelSwarm extends EventEmitter {
     else this.connect(remote)
   }
 
-  #know(name: string) {
-    const peer = this.peers.get(name) ?? { banned: false, explicit: false, topics: [] }
-    this.peers.set(name, peer)
-    return peer
-  }
-
   #connectionTo(swarm: ModelSwarm): ModelConnection | undefined {
     return [...this.connections].find(({ remote }) => remote === swarm)
   }
@@ -171,7 +177,7 @@ export class ModelSwarm extends EventEmitter {
   #add(remote: ModelSwarm, isInitiator: boolean): void {
     const remotePublicKey = remote.keyPair.publicKey
     const connection = { isInitiator, remotePublicKey, remote, destroyed: false }
-    this.#know(remote.name)
+    this._upsertPeer(remotePublicKey)
     this.connections.add(connection)
     this.emit('connection', connection)
     this.emit('update')

@@ -69,6 +69,8 @@ export class SharedSwarm implements SwarmAdapter {
   #peersSeen = 0
   /** Until then, an inbound peer may have come for an announcement. */
   #attractsUntilMs = 0
+  /** An announcement attracts strangers, whom the swarm would ban if its firewall refused them. */
+  #admitsStrangers = true
   #state: 'active' | 'paused' | 'closed' = 'paused'
 
   /** `swarm` is typed as `object` so that the public types do not depend on hyperswarm. */
@@ -99,6 +101,7 @@ export class SharedSwarm implements SwarmAdapter {
     this.#onError = onError
     this.#swarm.on('connection', this.#onConnection)
     this.#swarm.on('update', this.#onUpdate)
+    this.#swarm.on('ban', this.#askFirewall)
     for (const connection of this.#swarm.connections) this.#events.onConnection(connection)
     await this.resume()
   }
@@ -111,6 +114,13 @@ export class SharedSwarm implements SwarmAdapter {
 
   readonly #onUpdate = (): void => {
     if (this.#state === 'active') this.#timers.once('update', 0, () => this.#review())
+  }
+
+  /** The network's topic stands in for the key of a stranger. */
+  readonly #askFirewall = (): void => {
+    const before = this.#admitsStrangers
+    this.#admitsStrangers = this.#share.admits(discoveryTopic(this.#options.network))
+    if (this.#admitsStrangers !== before) this.#onUpdate()
   }
 
   refresh(onError: OnError): void {
@@ -135,6 +145,7 @@ export class SharedSwarm implements SwarmAdapter {
     if (this.#state !== 'paused') return
     this.#state = 'active'
     this.#lookups = 0
+    this.#askFirewall()
     // Programs that start together find each other, and do not all dial the few that were there.
     this.#timers.once('lookup', announceMs, () => this.#findPeers())
     this.#review()
@@ -212,6 +223,7 @@ export class SharedSwarm implements SwarmAdapter {
     this.#state = 'closed'
     this.#swarm.off('connection', this.#onConnection)
     this.#swarm.off('update', this.#onUpdate)
+    this.#swarm.off('ban', this.#askFirewall)
     await this.suspend()
   }
 
@@ -239,6 +251,7 @@ export class SharedSwarm implements SwarmAdapter {
       if (!this.#dialNext(this.#sourceSearch)) break
     let room = this.#room()
     while (room.needsPeers && room.mayDial && this.#dialNext(this.#peerSearch)) room = this.#room()
+    if (!this.#admitsStrangers) room = { ...room, mayAnnounce: false, mayOffer: false }
     const tree = room.mayOffer ? (this.#options.offeredTree?.() ?? null) : null
     const topics = this.#subscriptions.filter(({ announces }) => announces && room.mayAnnounce)
     if (topics.length > 0)
@@ -262,6 +275,7 @@ export class SharedSwarm implements SwarmAdapter {
 
   #findPeers(): void {
     this.#timers.cancel('lookup')
+    this.#askFirewall()
     const { needsPeers, mayDial } = this.#room()
     this.#lookups = needsPeers ? this.#lookups + 1 : 0
     if (needsPeers && mayDial)
@@ -301,9 +315,7 @@ export class SharedSwarm implements SwarmAdapter {
   }
 
   #announce(topic: Bytes): Discovery {
-    // A swarm that does not show its DHT and its peers has to do the dialling.
-    const client = this.#swarm.dht === undefined || this.#swarm.peers === undefined
-    const discovery = this.#swarm.join(topic, { server: true, client })
+    const discovery = this.#swarm.join(topic, { server: true, client: !this.#share.canDial })
     // A wrapper that an app wrote for an earlier version may lack this method.
     const flushed = (discovery as Partial<Discovery>).flushed?.() ?? Promise.resolve()
     if (this.#lookups === 0) void flushed.then(() => this.#lookups === 0 && this.#findPeers(), noop)

@@ -1,5 +1,6 @@
+import b4a from 'b4a'
 import type Hyperswarm from 'hyperswarm'
-import type { Connection } from 'hyperswarm'
+import type { Connection, PeerInfo } from 'hyperswarm'
 import { toHex, type Bytes } from '../../../core/base/bytes.ts'
 
 /** Upswell takes a quarter of `maxPeers`. With fewer than the least, the fleet would fall apart. */
@@ -14,12 +15,29 @@ const parts = { outbound: 3 / 16, inbound: 5 / 16, offering: 9 / 16, dialling: 1
 export type AppSwarm = Omit<Hyperswarm, Optional> & Partial<Pick<Hyperswarm, Optional>>
 type Optional = 'maxPeers' | 'peers' | 'dht'
 
+/**
+ * Hyperswarm's own steps of a dial. `joinPeer` will not do: it leaves the peer in a queue that a full
+ * swarm never drains, and a `flush` of the app that begins during that dial never ends.
+ */
+interface Internals extends Pick<Hyperswarm, 'peers'> {
+  readonly _allConnections: { has(key: Bytes): boolean }
+  readonly _flushTick: number
+  /** The app's option `firewall`, which returns true to refuse. */
+  _firewall(key: Bytes, payload: null): unknown
+  _upsertPeer(key: Bytes, relayAddresses: null): PeerInfo & { _flushTick: number }
+  _connect(peer: PeerInfo, isQueued: boolean): void
+}
+
+const internalNames = ['dht', 'peers', '_allConnections', '_firewall', '_upsertPeer', '_connect']
+
 /** The connections outlive a subscription, so the next one goes on counting them. */
 const shares = new WeakMap<AppSwarm, Map<string, SwarmShare>>()
 
 /** Counts the connections of an app's swarm that Upswell has caused, and limits further ones. */
 export class SwarmShare {
   readonly #swarm: AppSwarm
+  /** Null for a swarm that is not a Hyperswarm of a known kind. */
+  readonly #internals: Internals | null
   /** By hex key, when each peer was dialled. */
   readonly #dialled = new Map<string, number>()
   readonly #attracted = new Set<Connection>()
@@ -33,14 +51,32 @@ export class SwarmShare {
 
   private constructor(swarm: AppSwarm) {
     this.#swarm = swarm
+    this.#internals = internalNames.every((name) => name in swarm)
+      ? (swarm as unknown as Internals)
+      : null
   }
 
-  /** Dials once, and returns false for a peer that the swarm already deals with. */
+  /** Otherwise the swarm has to do the dialling. */
+  get canDial(): boolean {
+    return this.#internals !== null
+  }
+
+  /**
+   * Hyperswarm bans a peer for good once the firewall has refused it, in either direction. Asking the
+   * firewall directly bans nobody.
+   */
+  admits(key: Bytes): boolean {
+    return !this.#internals?._firewall(b4a.from(key), null)
+  }
+
+  /** Dials once, and returns false for a peer that the swarm already deals with or would refuse. */
   dial(key: Bytes, nowMs: number): boolean {
-    if (this.#swarm.peers?.has(toHex(key)) !== false) return false
-    // While a peer is joined, Hyperswarm redials it and allows the app half of `maxPeers` at most.
-    this.#swarm.joinPeer(key)
-    this.#swarm.leavePeer(key)
+    const swarm = this.#internals
+    if (swarm === null || swarm.peers.has(toHex(key)) || !this.admits(key)) return false
+    const peer = swarm._upsertPeer(b4a.from(key), null)
+    // Only the flushes that begin from now on count this dial.
+    peer._flushTick = swarm._flushTick
+    swarm._connect(peer, true)
     this.#dialled.set(toHex(key), nowMs)
     return true
   }
@@ -50,9 +86,10 @@ export class SwarmShare {
     if (!this.#dialled.has(toHex(connection.remotePublicKey))) this.#attracted.add(connection)
   }
 
-  /** Hyperswarm forgets a peer once its dial has failed or its connection has ended. */
+  /** Whether a peer is connected or being dialled. */
   isAlive(name: string): boolean {
-    return this.#swarm.peers?.get(name)?.banned === false
+    const peer = this.#internals?.peers.get(name)
+    return peer !== undefined && this.#internals?._allConnections.has(peer.publicKey) === true
   }
 
   /** `isUseful` tells whether a dialled peer gossips, or still may. */

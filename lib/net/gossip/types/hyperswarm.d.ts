@@ -75,14 +75,15 @@ declare module 'hyperswarm' {
     protected _shouldRequeue(peer: PeerInfo): boolean
     protected _maybeDeletePeer(peer: PeerInfo): void
     on(event: 'connection', fn: (connection: Connection) => void): void
-    on(event: 'update', fn: () => void): void
+    on(event: 'update' | 'ban', fn: () => void): void
     off(event: 'connection', fn: (connection: Connection) => void): void
-    off(event: 'update', fn: () => void): void
+    off(event: 'update' | 'ban', fn: () => void): void
     join(
       topic: Uint8Array,
       options: { readonly server: boolean; readonly client: boolean }
     ): Discovery
     listen(): Promise<unknown>
+    flush(): Promise<unknown>
     joinPeer(key: Uint8Array): void
     leavePeer(key: Uint8Array): void
     /** Closes connections and stops all network activity until `resume`. */
