@@ -1,4 +1,7 @@
 /** Hears the signals that tell a process to stop, and leaves their effect to the app. */
+import { readFileSync } from 'node:fs'
+import { constants } from 'node:os'
+import { isBare } from '../../host/system/packaged-host.ts'
 
 type Signal = NodeJS.Signals
 
@@ -51,9 +54,26 @@ function update(): void {
 function updateSignal(signal: Signal): void {
   const all = process.listeners(signal)
   const [own, app] = [all.indexOf(onSignal), all.findIndex((other) => !(mark in other))]
-  const isWanted = [...watchers].some(({ always }) => always || app >= 0)
+  const isWanted = [...watchers].some(
+    ({ always }) => app >= 0 || (always && (own >= 0 || !isIgnored(signal)))
+  )
   const isFirst = own >= 0 && (app < 0 || own < app)
   if (isWanted ? !isFirst : own >= 0) setListener(signal, isWanted)
+}
+
+/**
+ * Whether the process may have been told to ignore a signal, as by `nohup`. A listener would end that
+ * for good, since libuv restores only the default action. Node has ended it at its own start.
+ */
+function isIgnored(signal: Signal): boolean {
+  if (!isBare()) return false
+  try {
+    const [, mask] = /^SigIgn:\s*(\w+)/m.exec(readFileSync('/proc/self/status', 'utf8')) ?? []
+    return ((BigInt(`0x${mask}`) >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n
+  } catch {
+    // Only Linux tells.
+    return signal === 'SIGHUP'
+  }
 }
 
 function setListener(signal: Signal, isWanted: boolean): void {

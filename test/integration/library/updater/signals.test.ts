@@ -13,8 +13,8 @@ const idle = "console.log('ready'); setInterval(() => {}, 1_000)"
 const handler = (body: string): string => `process.on('SIGTERM', async () => { ${body} });`
 const emit = (args: string): string => `setTimeout(() => process.emit(${args}), 20)`
 
-/** The app's code, and the signal that it gets once it is ready. */
-type Run = readonly [code: string, signal?: NodeJS.Signals]
+/** The app's code, the signal that it gets once it is ready, and one that its shell ignores. */
+type Run = readonly [code: string, signal?: NodeJS.Signals, ignored?: string]
 
 /** The state of version 2. `detached` is a staged version of a detached program. */
 type Second = 'confirmed' | 'staged' | 'detached'
@@ -27,14 +27,15 @@ async function play(t: TestContext, runtime: string, second: Second, runs: Run[]
   const background = second === 'detached' && second
   const options = JSON.stringify({ ...offlineOptions, folder, background })
   const ends: string[] = []
-  for (const [code, signal] of runs) {
+  for (const [code, signal, ignored] of runs) {
     const source = `${runtime === bare ? "import process from 'bare-process'" : ''}
       import { openUpdater } from 'upswell/updater'
       const updater = await openUpdater(${options})
       console.log(updater.current.label);
       ${code}`
     writeFileSync(join(project, 'app.mjs'), source)
-    const child = spawn(runtime, ['app.mjs'], { cwd: project })
+    const script = `${ignored === undefined ? '' : `trap '' ${ignored};`} exec "$0" app.mjs`
+    const child = spawn('sh', ['-c', script, runtime], { cwd: project })
     t.teardown(() => void child.kill('SIGKILL'))
     let out = ''
     child.stdout.on('data', (chunk) => (out += chunk).endsWith('ready\n') && child.kill(signal))
@@ -125,6 +126,16 @@ test('Bare: a handler from bare-signals gets its signal once', socketTimeout, as
   // The updater listens after the first run has vanished.
   const runs = [quit('SIGTERM'), quit('SIGTERM', code), lastRun]
   t.is((await play(t, bare, 'staged', runs)).ends, '2:SIGTERM 2:7 2:0')
+})
+
+test('Bare: an ignored signal stays ignored, as under nohup', socketTimeout, async (t) => {
+  if (skipWithoutBare(t)) return
+  const code = `${confirm} console.log('ready'); setTimeout(() => Bare.exit(7), 500)`
+  for (const name of ['HUP', 'INT'] as const) {
+    // The updater listens after the first run has vanished.
+    const runs: Run[] = [quit('SIGKILL'), [code, `SIG${name}`, name]]
+    t.is((await play(t, bare, 'confirmed', runs)).ends, '2:SIGKILL 2:7', name)
+  }
 })
 
 test(
