@@ -1,6 +1,6 @@
 /** Opens a subscription's components from its options. */
 import { dirname } from 'node:path'
-import { OtaError, type Facts } from '../../core/base/errors.ts'
+import type { Facts } from '../../core/base/errors.ts'
 import { OwnEvidenceLog } from '../../core/authority/own-evidence-log.ts'
 import { realClock } from '../../host/system/clock.ts'
 import { realDisk } from '../../host/system/disk.ts'
@@ -16,7 +16,7 @@ import type { Clock, Random, Disk, Log } from '../../core/base/ports.ts'
 import { Authority } from '../../core/authority/authority.ts'
 import { Pool } from '../../core/evidence/pool.ts'
 import { ReleaseStore } from '../../net/feed/release-store.ts'
-import { parseHostPort, type HostPort } from '../../net/gossip/discovery/peer-address.ts'
+import { parseBootstrap } from '../../net/gossip/discovery/peer-address.ts'
 import { describeRunningRelease } from '../../net/gossip/versions/running-release.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import { openIdentity, type Identity } from '../../net/replica/identity.ts'
@@ -172,26 +172,19 @@ export function platformOf({ platform }: SubscribeOptions): string {
 
 /** Uses the app's hyperswarm, if it has one. An empty `bootstrap` leaves only the given peers. */
 async function networkSettings({ disk, log }: SubscriptionIo, options: SubscribeOptions) {
-  const { folder, bootstrap, peers, host, port, swarm } = withInviteAddresses(options)
-  const hasNoDht = bootstrap?.length === 0
+  const { folder, bootstrap: nodes, peers, host, port, swarm } = withInviteAddresses(options)
+  const bootstrap = parseBootstrap(nodes === undefined ? 'public' : nodes)
   return {
     keyPair: null,
     port: port ?? null,
     host: host ?? null,
     peers: peers ?? [],
-    bootstrap: bootstrap === undefined ? 'public' : hasNoDht ? 'none' : bootstrap.map(toHostPort),
+    bootstrap,
     rendezvous: false,
-    ...(hasNoDht &&
+    ...(bootstrap === 'none' &&
       swarm === undefined && { passive: await openPeerCache(disk, log, `${folder}/peers`) }),
     ...(swarm === undefined ? {} : { swarm })
   } as const
-}
-
-/** Also accepts Hyperswarm's form of an address. Throws `USAGE`. */
-function toHostPort(node: string | HostPort) {
-  if (typeof node === 'string') return parseHostPort(node)
-  if (typeof node?.host === 'string') return parseHostPort(`${node.host}:${node.port}`)
-  throw new OtaError('USAGE', 'each entry of "bootstrap" must be "HOST:PORT" or { host, port }')
 }
 
 /** Adds the invite's peers, and its DHT unless the app has chosen one. */

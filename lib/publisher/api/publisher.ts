@@ -41,7 +41,7 @@ import { openAuthority, readJoin } from '../trust-store.ts'
 import { fetchReplaced, withChannel } from '../operations/channel-defaults.ts'
 import { readSeederRecord } from '../network/seeder-record.ts'
 import { formatBootstrap, resolveSettings, toNetworkOptions } from '../network/settings.ts'
-import type { HostPort } from '../../net/gossip/discovery/peer-address.ts'
+import { parseBootstrap } from '../../net/gossip/discovery/peer-address.ts'
 import { selectSigningKeys } from '../drafts/sign.ts'
 import { syncFleet, countChannel } from '../release/sync-fleet.ts'
 import { stageImage } from '../image/input.ts'
@@ -68,9 +68,14 @@ import { waitForRollout } from './wait.ts'
 /** Opens nothing until a method is called. */
 export function createPublisher(options: PublisherOptions = {}): Publisher {
   const { onEvent = noop, network = {}, signal = new AbortController().signal } = options
+  let lastProgress = ''
   const out: Operation['out'] = {
-    progress: (activity, status) =>
-      onEvent({ tag: 'progress', text: `${activity} ${status}`.trim() }),
+    progress(activity, status) {
+      // Operations repeat their progress for a terminal, which redraws one line.
+      const text = `${activity} ${status}`.trim()
+      if (text !== lastProgress) onEvent({ tag: 'progress', text })
+      lastProgress = text
+    },
     note: (text) => onEvent({ tag: 'note', text }),
     warn: (text) => onEvent({ tag: 'warning', text }),
     detail: noop,
@@ -173,7 +178,8 @@ async function propose(
     floor: options.floor ?? null,
     drawSigners: options.draw ?? [],
     seq: null,
-    force: options.force === true
+    force: options.force === true,
+    isHotfix: options.now === true
   })
   const files = packs.flatMap((file) => decodePackFile(bytesOf(file, 'the pack'), 'the pack'))
   const content = {
@@ -278,10 +284,8 @@ async function resolveNetwork(
   publisher: PublisherContext,
   network: NetworkOptions
 ): Promise<PublisherNetworkOptions> {
-  const nodes = network.bootstrap?.map((node: string | HostPort) =>
-    typeof node === 'string' ? node : formatBootstrap([node])
-  )
-  const bootstrap = nodes?.length === 0 ? 'none' : nodes?.join(',')
+  const nodes = network.bootstrap ?? null
+  const bootstrap = nodes === null ? undefined : formatBootstrap(parseBootstrap(nodes))
   const seeder = await readSeederRecord(publisher)
   const settings = await resolveSettings(publisher, { ...network, bootstrap }, null, seeder)
   return await toNetworkOptions(publisher, settings, null)

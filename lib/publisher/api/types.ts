@@ -16,7 +16,7 @@ export interface PublisherOptions {
 export interface NetworkOptions {
   /** `HOST:PORT#KEY` or `tcp://HOST:PORT#KEY` of peers that are always dialled. */
   readonly peers?: readonly string[]
-  /** DHT nodes to replace the public ones, as `HOST:PORT` or objects. Empty: use only `peers`. */
+  /** DHT nodes to replace the public ones, as `HOST:PORT` or objects. Empty or `'none'`: use only `peers`. */
   readonly bootstrap?: BootstrapNodes
   readonly host?: string
   readonly port?: number
@@ -72,6 +72,8 @@ export interface ProposeOptions {
   readonly supersedes?: string
   readonly fixes?: string
   readonly floor?: string
+  /** Makes it a hotfix, as `--now` does. */
+  readonly now?: boolean
   readonly draw?: readonly string[]
   /** Accepts another app than the channel's, and binaries for another platform. */
   readonly force?: boolean

@@ -3,6 +3,7 @@ import { readInvite } from '../../core/trust/z32-file.ts'
 import {
   formatPeer,
   parseAnyPeer,
+  parseBootstrap,
   parseHostPort,
   type HostPort
 } from '../../net/gossip/discovery/peer-address.ts'
@@ -154,11 +155,6 @@ async function loadIdentity(
 /** Operators number their nodes' slots from 0, so a publisher draws from the upper half. */
 export function publisherSlot(slots: number, draw: number): number {
   return slots - 1 - Math.floor((draw * slots) / 2)
-}
-
-function parseBootstrap(text: string): PublisherNetworkOptions['bootstrap'] {
-  if (text === 'public' || text === 'none') return text
-  return text.split(',').map(parseHostPort)
 }
 
 /** Reads `[swarm]`. Unknown keys throw `CONFIG_INVALID`. */

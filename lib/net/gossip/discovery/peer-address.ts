@@ -2,6 +2,7 @@
 import { isIPv6 } from 'node:net'
 import { fromHex, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError, orNull } from '../../../core/base/errors.ts'
+import type { BootstrapNodes } from '../../../core/base/option-types.ts'
 import { isTcpAddress, tcpScheme } from '../../../core/records/authority/invite-addresses.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 
@@ -73,6 +74,18 @@ export function parseHostPort(text: string): HostPort {
   const [, host, digits] = match ?? []
   if (host === undefined) throw addressError(text, `need HOST:PORT${missingPart(text)}`)
   return { host, port: parsePort(text, digits) }
+}
+
+/** Parses the flag `--bootstrap` or the option `bootstrap`. Throws `USAGE`. */
+export function parseBootstrap(nodes: BootstrapNodes): 'public' | 'none' | readonly HostPort[] {
+  if (nodes === 'public' || nodes === 'none') return nodes
+  const list = typeof nodes === 'string' ? nodes.split(',') : [nodes].flat()
+  if (list.length === 0) return 'none'
+  return list.map((node) => {
+    if (typeof node === 'string') return parseHostPort(node)
+    if (typeof node?.host === 'string') return parseHostPort(`${node.host}:${node.port}`)
+    throw new OtaError('USAGE', 'each entry of "bootstrap" must be "HOST:PORT" or { host, port }')
+  })
 }
 
 function parsePort(address: string, digits: string | undefined): number {

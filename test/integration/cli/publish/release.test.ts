@@ -110,6 +110,25 @@ test('promote and rollback publish the same files, without their folder', slow, 
   writeFileSync(signers.file('api.req'), (await api.propose(pack)).text)
   const { stdout } = await signers.run('a', 'review', 'file:api.req')
   t.ok(stdout.includes('kind stateful'), 'the API infers the kind as release does')
+  writeFileSync(signers.file('api.req'), (await api.propose(pack, { now: true })).text)
+  const hotfix = await signers.run('a', 'review', 'file:api.req')
+  t.alike([/hotfix/.test(stdout), /hotfix/.test(hotfix.stdout)], [false, true], hotfix.stdout)
+})
+
+test("the API takes the flag's `none`, and repeats no progress", slow, async (t) => {
+  const signers = await InProcessSigners.solo(t)
+  const { home, passphrase } = signers.person('a')
+  const texts: string[] = []
+  const api = createPublisher({
+    home,
+    network: { bootstrap: 'none', host: '127.0.0.1' },
+    onEvent: ({ tag, text }) => void (tag === 'progress' && texts.push(text))
+  })
+  const request = await api.propose(await api.pack(signers.file('build')), { nodes: 1 })
+  const signature = await api.sign(request, { passphrase })
+  await t.exception(api.commit(request, [signature], { seeds: 1, timeoutMs: 1_000 }))
+  t.ok(texts.length > 1)
+  t.alike(texts, [...new Set(texts)])
 })
 
 test('a home publishes while a view and a seeder share its port', slow, async (t) => {
