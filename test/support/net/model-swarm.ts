@@ -2,6 +2,7 @@
  * Hyperswarm and its DHT on a virtual clock, as far as a shared swarm uses them.
  * `test/integration/net/contract/hyperswarm.test.ts` checks the same behaviour of the real one.
  */
+/* oxlint-disable no-underscore-dangle -- These are Hyperswarm's names. */
 import { EventEmitter } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { alloc, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'

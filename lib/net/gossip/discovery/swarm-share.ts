@@ -1,3 +1,4 @@
+/* oxlint-disable no-underscore-dangle -- These are Hyperswarm's names. */
 import b4a from 'b4a'
 import type Hyperswarm from 'hyperswarm'
 import type { Connection, PeerInfo } from 'hyperswarm'
