@@ -8,7 +8,15 @@ import {
   type SigningQuery,
   type SigningReply
 } from '../records/frames/signing.ts'
-import { verify } from './keys.ts'
+import { verify, type KeyPair } from './keys.ts'
+
+/** An unencrypted key that connects and exchanges requests in a signer's name. It can sign no statement. */
+export interface Delegate {
+  readonly pair: KeyPair
+  readonly delegation: Delegation
+  /** Set for an enrol key. Nodes before 0.34.0 admit only peers that have a membership. */
+  readonly membership: Bytes | null
+}
 
 /** The roles whose keys can open a request. */
 export const authorRoles = ['root', 'release'] as const

@@ -50,11 +50,16 @@ export function verifyMembership(
   if (!isKey(certificate.node) || !isKey(invite.invite)) {
     return refused('BAD_KEY', 'the membership contains an invalid Ed25519 key')
   }
-  const isSigned =
+  if (!isSigned(membership))
+    return refused('BAD_SIGNATURE', 'invalid invite or certificate signature')
+  return { tag: 'member', slotId: slotIdOf(membership), invite, certificate }
+}
+
+export function isSigned({ invite, certificate }: Membership): boolean {
+  return (
     verify(invite.canonical, invite.signature, invite.enrol) &&
     verify(certificate.canonical, certificate.signature, invite.invite)
-  if (!isSigned) return refused('BAD_SIGNATURE', 'invalid invite or certificate signature')
-  return { tag: 'member', slotId: slotIdOf(membership), invite, certificate }
+  )
 }
 
 /** The checks that need no cryptography. Repeated whenever the trust or the revokes change. */

@@ -4,7 +4,7 @@ import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import type { Heads, AuthId } from '../../core/records/frames/authority.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { verifyMembership } from '../../core/trust/membership.ts'
+import { hasMembershipEnded, isSigned, verifyMembership } from '../../core/trust/membership.ts'
 import { findRevoke, revokesVersion } from '../../core/trust/revocations.ts'
 import { readerKeys, signerRoles } from '../../core/trust/private/readers.ts'
 import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
@@ -17,7 +17,7 @@ import { allChanges, variablesDigest } from '../../core/trust/state/variable-cha
 import type { RemoteRequest } from '../../core/records/frames/remote.ts'
 import { maySend } from '../../core/trust/queries/remote-permission.ts'
 import type { RoleName } from '../../core/records/authority/roles.ts'
-import { hasKey } from '../../core/trust/state/quorum.ts'
+import { hasKey, roleMembers, trustKeys } from '../../core/trust/state/quorum.ts'
 
 /** The members of the authority that gossip uses. */
 export type GossipAuthority = Pick<
@@ -34,8 +34,10 @@ const signerKeys = new WeakMap<Trust, ReadonlySet<string>>()
 function signerKeysOf({ trust }: TrustState): ReadonlySet<string> {
   if (trust === null) return new Set()
   const { body } = trust
+  const signing = () => signerRoles.flatMap((role) => roleMembers(body, role).map(({ key }) => key))
   const keys =
-    signerKeys.get(body) ?? new Set([...body.feeds, ...readerKeys(body, signerRoles)].map(toHex))
+    signerKeys.get(body) ??
+    new Set([...body.feeds, ...readerKeys(body, signerRoles), ...signing()].map(toHex))
   signerKeys.set(body, keys)
   return keys
 }
@@ -49,6 +51,22 @@ const headsOf = memoize((trustState: TrustState): Heads => {
   const trustVersion = trustState.trust?.body.version ?? 0
   return trustVersion === 0 ? emptyHeads : { trustVersion, digest: authorityDigest(trustState) }
 })
+
+/** What a peer needs to learn who has access: the trusts that it lacks, and its own revoke. */
+function grounds(
+  authority: GossipAuthority,
+  membership: Bytes | null,
+  peerTrust: number
+): readonly AuthId[] {
+  const { trustState } = authority
+  const trusts = trustState.trusts.filter(({ body }) => body.version > peerTrust)
+  if (trusts.length === 0 && membership === null) return []
+  const revoke = membership && findRevoke(trustState, decodeMembership(membership).certificate)
+  const offered = authority.list(peerTrust)
+  return [...trusts, ...(revoke ? [revoke] : [])].flatMap(({ id }) =>
+    offered.filter((offer) => equal(offer.id, id))
+  )
+}
 
 /** The view of the authority that gossip needs. It computes the digest once per trust state. */
 export function createAuthoritySource(authority: GossipAuthority) {
@@ -67,8 +85,13 @@ export function createAuthoritySource(authority: GossipAuthority) {
       if (trustState.trust === null || isBelowCheckpoint(trustState)) return 'unknown'
       return isPrivate(trustState.trust.body) ? 'private' : 'public'
     },
-    /** Whether the trust lists this feed, or a signer with this reader key. */
+    /** Whether the trust lists this feed, or a signer with this signing or reader key. */
     isSignerKey: (key: Bytes) => signerKeysOf(authority.trustState).has(toHex(key)),
+    /** Whether a trust lists this signing key in any role; by default the current trust. */
+    listsKey(key: Bytes, version = currentHeads().trustVersion): boolean {
+      const trust = authority.trustState.trusts.find(({ body }) => body.version === version)
+      return trust !== undefined && trustKeys(trust.body).some((listed) => equal(listed, key))
+    },
     hasRole(key: Bytes, roles: readonly RoleName[]): boolean {
       const { trust } = authority.trustState
       return trust !== null && roles.some((role) => hasKey(trust.body, role, key))
@@ -88,21 +111,15 @@ export function createAuthoritySource(authority: GossipAuthority) {
       )
       return result?.tag === 'member' ? result.certificate.node : null
     },
+    /** Whether the membership was issued in this network, and has been revoked or has ended. */
+    isFormerMember(wire: Bytes): boolean {
+      const membership = decodeMembership(wire)
+      return hasMembershipEnded(authority.trustState, membership) && isSigned(membership)
+    },
     /** Changes whenever a membership may have ended. Empty until there is a trust. */
     membershipRules: () => membershipRulesOf(authority.trustState),
-    /** What a peer needs to learn that its access has ended: the current trust and its revoke. */
-    grounds(membership: Bytes | null, peerTrust: number): readonly AuthId[] {
-      const { trustState } = authority
-      const { trust } = trustState
-      const ids: (Bytes | undefined)[] = [
-        trust !== null && trust.body.version > peerTrust ? trust.id : undefined,
-        membership === null
-          ? undefined
-          : findRevoke(trustState, decodeMembership(membership).certificate)?.id
-      ]
-      const offered = authority.list(peerTrust)
-      return ids.flatMap((id) => offered.filter((offer) => id !== undefined && equal(offer.id, id)))
-    },
+    grounds: (membership: Bytes | null, peerTrust: number) =>
+      grounds(authority, membership, peerTrust),
     intake: (bytes: Bytes, from: string) => authority.intake(bytes, from),
     list: (peerTrust: number) => authority.list(peerTrust),
     read: (id: Bytes) => authority.read(id),

@@ -1,5 +1,5 @@
 import type { Connection } from 'hyperswarm'
-import { compare, copy, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { copy, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import { isOtaError, attempt } from '../../core/base/errors.ts'
 import { frameBytesMax, waitingPeersMax } from '../../core/base/limits.ts'
@@ -12,6 +12,7 @@ import {
 } from '../../core/records/frames/hello.ts'
 import { FRAME, type FrameNumber } from '../../core/records/frames/frame-numbers.ts'
 import { BYE, decodeBye, encodeExchange } from '../../core/records/frames/connection.ts'
+import { signerFrame } from '../../core/records/frames/signer.ts'
 import { ChannelOpener } from './channel-opener.ts'
 import { GossipChannel } from './channel.ts'
 import { TimerGroup } from './timer-group.ts'
@@ -29,15 +30,21 @@ import { outboundLimit, pickPeerToRotate } from './admission/peer-rotation.ts'
 import { explainRefusal, type NoPeersCause } from './discovery/no-peers.ts'
 import { keysToPassOn } from './discovery/peer-exchange.ts'
 import { RedialDelays } from './admission/redial-delays.ts'
+import { keepsExisting } from './admission/second-connection.ts'
 import type { GossipContext } from './context.ts'
 import {
-  bothCertified,
+  acceptedKey,
+  isInsider,
+  isSigner,
+  offersProof,
+  readCertificate,
   recheckMembership,
   sendGrounds,
-  verifyMembershipProof,
-  sendMembershipProof,
-  type Credential
+  sendProofs,
+  takeEarlyStatement,
+  type Credentials
 } from './membership-proof.ts'
+import { acceptSignerProof } from './signer-proof.ts'
 
 /** Longer than the longest wait before a peer that has refused is dialled again. */
 const refusalLastsMs = HOUR / 4
@@ -64,7 +71,7 @@ export interface ConnectionOptions {
   /** The connections belong to an app, so only the gossip channel may be closed. */
   readonly guest: boolean
   readonly hello: () => Hello
-  readonly credential: Credential | null
+  readonly credentials: Credentials
 }
 
 export interface ConnectionEvents {
@@ -258,8 +265,8 @@ export class ConnectionManager {
 
   /** May disconnect one outbound peer; see `pickPeerToRotate`. Does nothing on an app's swarm. */
   rotateOutbound(isDue: boolean): void {
-    const { guest, credential } = this.#options
-    const hasSlot = credential !== null
+    const { guest, credentials } = this.#options
+    const hasSlot = credentials.membership !== null
     const peer = guest
       ? null
       : pickPeerToRotate(this.#context.random, this.peers, { isDue, hasSlot })
@@ -285,7 +292,7 @@ export class ConnectionManager {
     for (const peer of peers) this.#disconnect(peer, BYE.leaving, 0)
   }
 
-  /** Checks all memberships again, and in a members-only network cuts off those without one. */
+  /** Checks all memberships again, and in a members-only network cuts off whoever has lost access. */
   reviewMemberships(): void {
     const { authority } = this.#context
     const [previous, rules] = [this.#membershipRules, authority.membershipRules()]
@@ -295,9 +302,10 @@ export class ConnectionManager {
     for (const peer of new Set([...this.peers, ...this.#replicating.values()])) {
       recheckMembership(this.#context, peer)
     }
+    for (const [stream, { peer }] of this.#links) if (peer !== null) this.#admitProven(stream, peer)
     if (authority.access() === 'any') return
     for (const [stream, peer] of this.#replicating) {
-      if (peer.member !== null) continue
+      if (isInsider(this.#context, peer)) continue
       // A peer that was let in before the first trust arrived may never have had access.
       const isInformed = previous !== '' && peer.ready && sendGrounds(this.#context, peer)
       if (isInformed) this.expelledWithTrust += 1
@@ -408,7 +416,7 @@ export class ConnectionManager {
 
   #onHello(stream: Connection, peer: Peer, bytes: Bytes): void {
     if (peer.phase !== 'greeting') return
-    const { low, high, credential } = this.#options
+    const { low, high, credentials } = this.#options
     const hello = attempt(() => decodeHello(bytes))
     if (isOtaError(hello)) return this.#abort(peer, hello.message)
     if (hello.low > hello.high) return this.#abort(peer, 'hello: lowest version above highest')
@@ -418,12 +426,17 @@ export class ConnectionManager {
     peer.running = hello.running
     peer.version = Math.min(high, hello.high)
     if (peer.version < Math.max(low, hello.low)) return this.#onVersionMismatch(peer, hello)
-    if (peer.outbound && bothCertified(peer, credential)) sendMembershipProof(peer, credential)
+    const isCertified = peer.hasRole(HELLO_ROLE.certified)
+    if (peer.outbound && isCertified) sendProofs(this.#context, peer, credentials)
     const isWaiting = this.#waiting.has(peer)
-    if (!isWaiting && this.#context.authority.access() === 'any')
+    // Without a trust, we cannot know whether the peer drops all frames until our proof arrives.
+    const mayBeClosed = this.#context.catchingUp() || peer.hasRole(HELLO_ROLE.needsProof)
+    const mustAnswer =
+      !peer.outbound && isCertified && mayBeClosed && offersProof(this.#context, credentials)
+    if (!isWaiting && !mustAnswer && this.#context.authority.access() === 'any')
       return this.#markReady(stream, peer)
     peer.phase = 'proving'
-    if (isWaiting && !peer.hasRole(HELLO_ROLE.certified)) return this.#onNoProof(stream, peer)
+    if (isWaiting && !isCertified) return this.#onNoProof(stream, peer)
     this.#setDeadline(peer, proofTimeoutMs, () => this.#onNoProof(stream, peer))
   }
 
@@ -482,34 +495,56 @@ export class ConnectionManager {
       return this.#abort(peer, `frame of ${bytes.byteLength} bytes`)
     try {
       if (number === FRAME.bye && peer.phase !== 'closed') return this.#onBye(peer, bytes)
-      if (number === FRAME.proof) return this.#onProof(stream, peer, bytes)
-      // A full peer names others and hangs up, before any certificates are exchanged.
-      const isReferral = number === FRAME.addresses && peer.outbound && peer.phase === 'proving'
-      if (peer.ready || isReferral) this.#events.frame(peer, number, bytes)
+      if (number === FRAME.proof) return this.#onCertificate(stream, peer, bytes)
+      if (peer.phase === 'proving') this.#onEarlyFrame(stream, peer, number, bytes)
+      else if (peer.ready) this.#events.frame(peer, number, bytes)
     } catch (error) {
       if (!isOtaError(error)) throw error
       this.penalize(peer, error.message)
     }
   }
 
-  #onProof(stream: Connection, peer: Peer, bytes: Bytes): void {
-    if ((peer.phase !== 'ready' && peer.phase !== 'proving') || peer.member !== null) return
-    const { credential } = this.#options
-    const result = verifyMembershipProof(this.#context, peer, bytes)
-    if (result.tag === 'false') return this.penalize(peer, `cert: ${result.why}`)
-    const isWaiting = this.#waiting.has(peer)
-    if (result.tag === 'stranger') return isWaiting ? this.#onNoProof(stream, peer) : undefined
-    if (this.#bans.has(result.key)) return this.#disconnect(peer, BYE.banned, HOUR / SECOND)
-    if (!peer.outbound && !this.#hasRoomForMember(peer, result.key))
-      return this.#refuse(peer, retryAfterS.member)
-    if (isWaiting) this.#admit(stream, peer)
-    peer.member = result.key
-    peer.membership = result.membership
-    // Reveal our certificate only after the peer has presented one.
-    if (!peer.proofSent && bothCertified(peer, credential)) sendMembershipProof(peer, credential)
+  #onEarlyFrame(stream: Connection, peer: Peer, number: FrameNumber, bytes: Bytes): void {
+    // A full peer names others and hangs up, before any proofs are exchanged.
+    if (number === FRAME.addresses && peer.outbound) return this.#events.frame(peer, number, bytes)
+    if (number === FRAME.auth) return takeEarlyStatement(this.#context, peer, bytes)
+    const proof = number === FRAME.signer ? signerFrame.decode(bytes) : null
+    if (proof?.kind !== 'delegate') return
+    acceptSignerProof(peer, proof, { key: proof.key, swarmPair: null })
+    this.#admitProven(stream, peer)
+  }
+
+  #onCertificate(stream: Connection, peer: Peer, bytes: Bytes): void {
+    if ((!peer.ready && peer.phase !== 'proving') || peer.member !== null) return
+    const isFirst = peer.unacceptedMembership === null
+    peer.unacceptedMembership = readCertificate(peer, bytes)
+    this.#admitProven(stream, peer)
+    const { unacceptedMembership } = peer
+    if (peer.phase !== 'proving' || unacceptedMembership === null) return
+    const { authority } = this.#context
+    if (authority.access() === 'any') return this.#onNoProof(stream, peer)
+    // A node that was revoked while it was offline can learn of that in no other way.
+    if (isFirst && authority.isFormerMember(unacceptedMembership)) sendGrounds(this.#context, peer)
+  }
+
+  /** Lets in a peer if the trust accepts what it has proven. */
+  #admitProven(stream: Connection, peer: Peer): void {
+    if (!peer.ready && peer.phase !== 'proving') return
+    const membership = peer.unacceptedMembership
+    const key = membership && acceptedKey(this.#context, membership)
+    if (key !== null) {
+      if (this.#bans.has(key)) return this.#disconnect(peer, BYE.banned, HOUR / SECOND)
+      if (!peer.outbound && !this.#hasRoomForMember(peer, key))
+        return this.#refuse(peer, retryAfterS.member)
+      Object.assign(peer, { member: key, membership, unacceptedMembership: null })
+    } else if (peer.ready || !isSigner(this.#context, peer)) return
+    if (this.#waiting.has(peer)) this.#admit(stream, peer)
+    // Reveal our proofs only after the peer has presented its own.
+    if (key === null || peer.hasRole(HELLO_ROLE.certified))
+      sendProofs(this.#context, peer, this.#options.credentials)
     const isAccepted = peer.proofSent || this.#context.authority.access() === 'any'
     if (peer.phase === 'proving' && isAccepted) this.#markReady(stream, peer)
-    this.#events.member(peer, result.membership)
+    if (key !== null && membership !== null) this.#events.member(peer, membership)
   }
 
   #onBye(peer: Peer, bytes: Bytes): void {
@@ -556,16 +591,4 @@ export class ConnectionManager {
       if (isExceeded()) this.#abort(peer, 'too many unpaired channels')
     })
   }
-}
-
-/**
- * Whether a second connection to a peer is closed in favour of the first. Both ends must choose
- * alike: TCP before the swarm, and if each dialled the other, the one that the lower key dialled.
- * Otherwise the peer has lost the first connection.
- */
-function keepsExisting(existing: Peer, stream: Connection, isTcp: boolean): boolean {
-  if (!existing.isTcp || existing.phase === 'closed') return false
-  if (!isTcp) return true
-  const hasLowerKey = compare(stream.publicKey, existing.key) < 0
-  return existing.outbound !== stream.isInitiator && existing.outbound === hasLowerKey
 }

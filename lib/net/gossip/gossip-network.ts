@@ -471,8 +471,7 @@ export class GossipNetwork extends Resource {
   }
 
   #createConnectionManager(): ConnectionManager {
-    const { membership, nodePair, versions, inboundMax, swarm } = this.#options
-    const credential = membership && nodePair ? { membership, pair: nodePair } : null
+    const { versions, inboundMax, swarm } = this.#options
     return new ConnectionManager(
       this.#context,
       {
@@ -480,7 +479,7 @@ export class GossipNetwork extends Resource {
         inboundMax: inboundMax ?? peersInMax,
         guest: swarm !== undefined,
         hello: () => buildHello(this.#context, this.#options, this.#maintenance.shardBits),
-        credential
+        credentials: this.#options
       },
       {
         ready: (peer) => this.#onPeerReady(peer),

@@ -1,62 +1,87 @@
-/** Sends and verifies proofs of membership on a gossip connection. */
-import { concat, equal, fromText, type Bytes } from '../../core/base/bytes.ts'
-import { isOtaError, attempt } from '../../core/base/errors.ts'
+/** Sends and verifies the proofs with which members and signers are admitted to a connection. */
+import { concat, fromText, type Bytes } from '../../core/base/bytes.ts'
+import { errorMessage, OtaError } from '../../core/base/errors.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
-import { encodeAuthIds } from '../../core/records/frames/authority.ts'
-import { HELLO_ROLE } from '../../core/records/frames/hello.ts'
+import { encodeAuthIds, type AuthId } from '../../core/records/frames/authority.ts'
+import { HELLO_FEATURE, HELLO_ROLE } from '../../core/records/frames/hello.ts'
 import { FRAME } from '../../core/records/frames/frame-numbers.ts'
 import { decodeProof, encodeProof } from '../../core/records/frames/connection.ts'
+import { signerFrame } from '../../core/records/frames/signer.ts'
 import { sign, verify, type KeyPair } from '../../core/trust/keys.ts'
+import type { GossipOptions } from './options.ts'
+import { proveDelegate } from './signer-proof.ts'
 import type { Peer } from './peer.ts'
 import type { GossipContext } from './context.ts'
 
 /** First byte of a membership in its wire form. */
 export const membershipPrefix = 0x75
 
-export interface Credential {
-  /** Invite and certificate with their signatures. */
-  readonly membership: Bytes
-  /** The reporting key of the certificate. */
-  readonly pair: KeyPair
+/** A peer may send this many statements before its proof. */
+const earlyStatementsMax = 32
+
+export type Credentials = Pick<GossipOptions, 'membership' | 'nodePair' | 'delegates'>
+
+/** Whether our HELLO offers a proof. A signer stays anonymous where every peer may read everything. */
+export function offersProof({ authority }: GossipContext, own: Credentials): boolean {
+  if (own.membership !== null && own.nodePair !== null) return true
+  const isPublic = authority.privacy() === 'public' && authority.access() === 'any'
+  return !isPublic && (own.delegates ?? []).length > 0
 }
 
-/** Sends our certificate with a signature bound to this connection and direction. */
-export function sendMembershipProof(peer: Peer, { membership, pair }: Credential): void {
+/** Sends our proofs once, each bound to this connection and direction. */
+export function sendProofs(context: GossipContext, peer: Peer, own: Credentials): void {
+  const { authority } = context
+  const peerTrust = peer.heads?.trustVersion ?? 0
+  // The newer trust may be the one that closed a public network.
+  const isAsked = peer.hasRole(HELLO_ROLE.needsProof) && peerTrust > authority.heads().trustVersion
+  if (peer.proofSent || !(offersProof(context, own) || isAsked)) return
+  const { membership, nodePair, delegates = [] } = own
+  const knowsDelegates = peer.hasFeature(HELLO_FEATURE.delegates)
+  // The peer may lack the trust that lists our key, or the key that invited us.
+  if (peer.hasRole(HELLO_ROLE.needsProof) && isInsider(context, peer))
+    sendStatements(context, peer, authority.grounds(null, peerTrust))
+  for (const delegate of knowsDelegates ? delegates : []) {
+    peer.send(FRAME.signer, signerFrame.encode(proveDelegate(peer, delegate)))
+    peer.proofSent = true
+  }
+  if (membership !== null && nodePair !== null) return sendCertificate(peer, membership, nodePair)
+  const enrollers = knowsDelegates ? [] : delegates.filter((one) => one.membership !== null)
+  const listedIn = (version?: number) =>
+    enrollers.find(({ delegation }) => authority.listsKey(delegation.signer, version))
+  const enroller = listedIn(peerTrust) ?? listedIn() ?? enrollers[0]
+  if (enroller?.membership) sendCertificate(peer, enroller.membership, enroller.pair)
+}
+
+function sendCertificate(peer: Peer, membership: Bytes, pair: KeyPair): void {
   const signature = sign(signingInput(peer.linkKey, peer.outbound ? 0 : 1), pair)
   peer.send(FRAME.proof, encodeProof({ membership, signature }))
   peer.proofSent = true
 }
 
-/** Certificates are exchanged only if both sides claim to have one. */
-export function bothCertified(peer: Peer, own: Credential | null): own is Credential {
-  return own !== null && peer.hasRole(HELLO_ROLE.certified)
+/** Returns the membership in a peer's CERT frame. Throws unless the peer holds its key. */
+export function readCertificate(peer: Peer, bytes: Bytes): Bytes {
+  const { membership, signature } = decodeProof(bytes)
+  const key = decodeMembership(membership).certificate.node
+  if (verify(signingInput(peer.linkKey, peer.outbound ? 1 : 0), signature, key)) return membership
+  throw new OtaError('BAD_SIGNATURE', 'reporting key signature does not match this connection')
 }
 
-export type ProofResult =
-  | { readonly tag: 'member'; readonly key: Bytes; readonly membership: Bytes }
-  /** The signature is valid, but our trust does not recognise the membership. */
-  | { readonly tag: 'stranger' }
-  | { readonly tag: 'false'; readonly why: string }
+/** The reporting key of a membership that the trust accepts. Without a trust, any is accepted. */
+export function acceptedKey({ authority, clock }: GossipContext, membership: Bytes): Bytes | null {
+  if (authority.heads().trustVersion > 0) return authority.member(membership, clock.wallMs())
+  return decodeMembership(membership).certificate.node
+}
 
-/** Verifies a peer's CERT frame. */
-export function verifyMembershipProof(
-  context: GossipContext,
-  peer: Peer,
-  bytes: Bytes
-): ProofResult {
-  const proof = attempt(() => decodeProof(bytes))
-  if (isOtaError(proof)) return { tag: 'false', why: proof.message }
-  const key = attempt(() => decodeMembership(proof.membership).certificate.node)
-  if (isOtaError(key)) return { tag: 'false', why: key.message }
-  if (!verify(signingInput(peer.linkKey, peer.outbound ? 1 : 0), proof.signature, key)) {
-    return { tag: 'false', why: 'reporting key signature does not match this connection' }
-  }
-  // Without a trust the membership cannot be checked, so possession of the key is enough.
-  if (context.authority.heads().trustVersion > 0) {
-    const memberKey = context.authority.member(proof.membership, context.clock.wallMs())
-    if (memberKey === null || !equal(memberKey, key)) return { tag: 'stranger' }
-  }
-  return { tag: 'member', key, membership: proof.membership }
+/** Whether the peer has proven a key that the trust lists. Without a trust, any is accepted. */
+export function isSigner({ authority }: GossipContext, peer: Peer): boolean {
+  return peer.signerKeys.some(
+    (key) => authority.heads().trustVersion === 0 || authority.listsKey(key)
+  )
+}
+
+/** Whether a members-only network admits the peer. */
+export function isInsider(context: GossipContext, peer: Peer): boolean {
+  return peer.member !== null || isSigner(context, peer)
 }
 
 /** Whether the peer is a proven member or signer of a private network. */
@@ -85,15 +110,28 @@ export function recheckMembership({ authority }: GossipContext, peer: Peer): voi
  * follow their offer without waiting for a request, because the peer requests them as soon as it
  * reads the offer. Returns whether the peer lacked the current trust.
  */
-export function sendGrounds({ authority }: GossipContext, peer: Peer): boolean {
+export function sendGrounds(context: GossipContext, peer: Peer): boolean {
+  const { authority } = context
   const peerTrust = peer.heads?.trustVersion ?? 0
-  const offers = authority.grounds(peer.membership, peerTrust)
+  const offers = authority.grounds(peer.membership ?? peer.unacceptedMembership, peerTrust)
   if (offers.length > 0) peer.send(FRAME.authIds, encodeAuthIds(offers))
-  for (const { id } of offers) {
+  sendStatements(context, peer, offers)
+  return peerTrust < authority.heads().trustVersion
+}
+
+/** Statements carry their own signatures, so they can come from a peer that has proven nothing. */
+export function takeEarlyStatement(context: GossipContext, peer: Peer, bytes: Bytes): void {
+  if (peer.earlyStatements++ >= earlyStatementsMax) return
+  context.authority
+    .intake(bytes, `peer ${peer.label}`)
+    .catch((error: unknown) => context.log('gossip-intake', { why: errorMessage(error) }))
+}
+
+function sendStatements({ authority }: GossipContext, peer: Peer, offers: readonly AuthId[]): void {
+  for (const { id } of offers.slice(0, earlyStatementsMax)) {
     const statement = authority.read(id)
     if (statement !== null) peer.send(FRAME.auth, statement)
   }
-  return peerTrust < authority.heads().trustVersion
 }
 
 function signingInput(linkKey: Bytes, side: 0 | 1): Bytes {

@@ -4,6 +4,7 @@ import type { Environment } from '../../core/base/proxy-settings.ts'
 import type { EvidencePool } from '../../core/evidence/gossip-interface.ts'
 import type { AuthId } from '../../core/records/frames/authority.ts'
 import type { Running } from '../../core/records/frames/hello.ts'
+import type { Delegate } from '../../core/trust/delegation.ts'
 import type { KeyPair } from '../../core/trust/keys.ts'
 import type { PeerCacheStore } from './discovery/peer-cache.ts'
 import type { GossipAuthority } from './authority-source.ts'
@@ -29,6 +30,8 @@ export interface GossipOptions extends SwarmSettings, VersionExchangeOptions {
   /** The encoded invite and certificate. `nodePair` is the reporting key they certify. */
   readonly membership: Bytes | null
   readonly nodePair: KeyPair | null
+  /** The delegates of this publisher's signing keys, with which it needs no invite. */
+  readonly delegates?: readonly Delegate[]
   /** Without a fixed port, the port to try first instead of the last or the default one. */
   readonly preferredPort?: number
   /** The feeds that this publisher can write. They identify it as a signer's in a private network. */

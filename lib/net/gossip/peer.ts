@@ -15,7 +15,7 @@ import { EVIDENCE } from '../../core/records/evidence/types.ts'
 /**
  * The state of a gossip connection.
  * - `greeting`: waiting for HELLO.
- * - `proving`: exchanging certificates, under `access: members`.
+ * - `proving`: exchanging proofs, under `access: members`.
  * - `ready`: all frames are handled.
  * - `apart`: replication only, for example without a common protocol version.
  * - `closed`: disconnected.
@@ -73,12 +73,16 @@ export class Peer {
   member: Bytes | null = null
   /** The invite and certificate of `member`. */
   membership: Bytes | null = null
-  /** Feed and reader keys that the peer holds. They count while the trust lists them. */
+  /** A membership that the peer holds and our trust does not accept. A newer trust may. */
+  unacceptedMembership: Bytes | null = null
+  /** Feed, reader and signing keys that the peer has proven. They count while the trust lists them. */
   readonly signerKeys: Bytes[] = []
   /** The peer dialled in, but counts as outbound because this node would have dialled it. */
   isChosen = false
-  /** Whether our certificate has been sent to the peer. */
+  /** Whether our proofs have been sent to the peer. */
   proofSent = false
+  /** The statements that the peer has sent before its proof. */
+  earlyStatements = 0
   /** Called when gossip ends on an app's connection, which stays open. */
   readonly detachListeners: (() => void)[] = []
   readonly #disconnect: () => void

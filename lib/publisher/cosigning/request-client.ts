@@ -21,7 +21,7 @@ import {
   type SigningReply
 } from '../../core/records/frames/signing.ts'
 import type { Answer } from '../../core/records/signer-exchange.ts'
-import { authorRoles, verifyReply } from '../../core/trust/delegation.ts'
+import { authorRoles, verifyReply, type Delegate } from '../../core/trust/delegation.ts'
 import { hash } from '../../core/trust/hash.ts'
 import { sign } from '../../core/trust/keys.ts'
 import { boxPairFromSeed, seal, unseal, type BoxPair } from '../../core/trust/private/box.ts'
@@ -29,7 +29,6 @@ import { roleMembers } from '../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import { currentTrust } from '../drafts/control.ts'
-import type { Delegate } from '../keys/delegate-key.ts'
 import { decodeOpenRequest, isPublished, type OpenRequest } from './open-request.ts'
 
 /** How long each attempt of a call waits. A new search between two of them finds a new path. */

@@ -17,12 +17,11 @@ import {
   type SigningReply
 } from '../../core/records/frames/signing.ts'
 import type { Answer } from '../../core/records/signer-exchange.ts'
-import { verifyQuery } from '../../core/trust/delegation.ts'
+import { verifyQuery, type Delegate } from '../../core/trust/delegation.ts'
 import { hash } from '../../core/trust/hash.ts'
 import { sign } from '../../core/trust/keys.ts'
 import { boxPairFromSeed, seal, unseal, type BoxPair } from '../../core/trust/private/box.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import type { Delegate } from '../keys/delegate-key.ts'
 import { audienceOf, encodeOpenRequest, withAnswers, type OpenRequest } from './open-request.ts'
 
 /** Any peer can repeat a signer's search, and would learn from a reply that a request is open. */

@@ -7,6 +7,7 @@ import type { Trust } from '../../core/records/authority/trust.ts'
 import { buildAnchor, drawValues, proofAt } from '../../core/trust/draw.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
+import { ensureAccess } from '../keys/delegate-key.ts'
 import { journalSignature, signingSlots } from '../keys/signing-journal.ts'
 import type { KeyInfo } from '../keys/key-codec.ts'
 import { listKeys, requireKeys, type SigningKey } from '../keys/key-store.ts'
@@ -83,6 +84,9 @@ export async function signDraft(
     await disk.writeDurable(`${paths.drafts}/${toZ32(draft.id)}`, encodeStatement(draft.statement))
   }
   const signature = await key.sign(draft.statement.canonical)
+  const rules = body.tag === 'trust' ? body.trust : trust
+  if (rules !== null)
+    await ensureAccess(publisher, key, { network: draft.network ?? draft.id, trust: rules })
   return encodeEntry({ key: key.key, signature, proof })
 }
 

@@ -49,6 +49,8 @@ export interface Rotation {
   readonly raiseEpoch: boolean
   /** Minimum gossip protocol version; null keeps the current one. */
   readonly protocol?: number | null
+  /** Null keeps who may connect. */
+  readonly access?: Trust['access'] | null
   /** Makes the network private. It cannot be made public again. */
   readonly isPrivate?: boolean
   /** New cards of listed signers, for their reader keys. */
@@ -82,9 +84,12 @@ export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft 
     expiresMs: rotation.nowMs + rotation.expiresMs,
     roles: roles.map((role) => withDrawRanges(trustState, role)),
     feeds: rotation.feeds ?? before.feeds,
+    access: rotation.access ?? before.access,
     ...protocolRange(before, rotation.protocol ?? null)
   }
   checkThresholds(trust, rotation.allowSplit, before)
+  if (rotation.access === 'members' && trust.membership === 'open')
+    throw new OtaError('USAGE', 'an open network has no members, so it must accept any peer')
   const cards = [...(rotation.cards ?? []), ...rotation.add.map(({ card }) => card)]
   const dropped = rotation.dropsRevocations === true ? removedEnrolKeys(before, trust) : []
   const believed = withoutRevokesOf(trustState, dropped)

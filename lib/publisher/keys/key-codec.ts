@@ -1,6 +1,14 @@
 /** The binary format of key files. */
-import { copy, fromText, type Bytes } from '../../core/base/bytes.ts'
+import { alloc, copy, equal, fromText, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
+import {
+  decodeWhole,
+  encodeWhole,
+  struct,
+  tagged,
+  type Infer
+} from '../../core/records/codec/codec.ts'
+import { blob } from '../../core/records/codec/primitives.ts'
 import { Reader } from '../../core/records/codec/reader.ts'
 import { Writer } from '../../core/records/codec/writer.ts'
 import { isKey } from '../../core/trust/keys.ts'
@@ -82,4 +90,22 @@ export function decodeKeyFile(bytes: Bytes, fileName: string): KeyFile {
   const isExternal = box.byteLength === DRAW_BOX_BYTES
   const options = { salt, nonce, cost, associatedData }
   return { label, key, feed, drawRoot, isExternal, options, box, bytes }
+}
+
+/** Begins like a key file, so that whatever recognises those recognises this too. */
+const EXPORT_HEAD = `${HEAD}+delegate`
+const EXPORT_PART_BYTES_MAX = 1_024
+const part = blob(EXPORT_PART_BYTES_MAX)
+const keyExport = tagged(EXPORT_HEAD, struct({ key: part, delegate: part, membership: part }))
+type KeyExport = Infer<typeof keyExport>
+
+export function encodeKeyExport(value: KeyExport): Bytes {
+  return encodeWhole(keyExport, value, 'exported key')
+}
+
+/** Also takes a key file by itself. */
+export function decodeKeyExport(bytes: Bytes, what: string): KeyExport {
+  if (!equal(bytes.subarray(0, EXPORT_HEAD.length), fromText(EXPORT_HEAD)))
+    return { key: bytes, delegate: alloc(0), membership: alloc(0) }
+  return decodeWhole(keyExport, bytes, { what, bytesMax: 4 * EXPORT_PART_BYTES_MAX })
 }

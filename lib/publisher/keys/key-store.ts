@@ -13,7 +13,22 @@ import {
 } from '../../core/trust/secretbox.ts'
 import type { PublisherContext } from '../context.ts'
 import { createCard } from './card.ts'
-import { checkLabel, decodeKeyFile, encodePublic, type KeyFile, type KeyInfo } from './key-codec.ts'
+import {
+  ensureDelegate,
+  readDelegate,
+  readDelegateFiles,
+  writeDelegateFiles
+} from './delegate-key.ts'
+import type { Delegate } from '../../core/trust/delegation.ts'
+import {
+  checkLabel,
+  decodeKeyExport,
+  decodeKeyFile,
+  encodeKeyExport,
+  encodePublic,
+  type KeyFile,
+  type KeyInfo
+} from './key-codec.ts'
 import { fromLine, readLineFile, toLine } from '../../core/trust/z32-file.ts'
 
 export type { KeyInfo } from './key-codec.ts'
@@ -100,10 +115,8 @@ export async function createKey(
     await publisher.disk.create(feedPath(publisher, label), line, 0o600)
     await publisher.disk.create(keyPath(publisher, label), toLine(file), 0o600)
     // An external signer may need a touch for each signature, so its delegate waits until it is used.
-    if (external === null) {
-      const { ensureDelegate } = await import('./delegate-key.ts')
+    if (external === null)
       wipe((await ensureDelegate(publisher, { label, key, sign: source.sign })).pair.secret)
-    }
     return { info, card }
   } finally {
     for (const bytes of secrets) wipe(bytes)
@@ -207,9 +220,15 @@ export async function feedPairs(publisher: PublisherContext): Promise<readonly K
   }
 }
 
-/** Returns the encrypted key file. */
-export async function exportKey(publisher: PublisherContext, label: string): Promise<Bytes> {
-  return (await readKeyFile(publisher, label)).bytes
+/** Returns the encrypted key file. With its delegate, the importing home can connect at once. */
+export async function exportKey(
+  publisher: PublisherContext,
+  label: string,
+  { withDelegate }: { readonly withDelegate: boolean }
+): Promise<Bytes> {
+  const file = await readKeyFile(publisher, label)
+  if (!withDelegate) return file.bytes
+  return encodeKeyExport({ key: file.bytes, ...(await readDelegateFiles(publisher, file)) })
 }
 
 /** Imports a file from `exportKey`. The feed seed is not transferred. */
@@ -218,11 +237,20 @@ export async function importKey(
   line: Bytes,
   fileName: string
 ): Promise<KeyInfo> {
-  const file = decodeKeyFile(fromLine(line, fileName), fileName)
+  const { key, ...delegateFiles } = decodeKeyExport(fromLine(line, fileName), fileName)
+  const file = decodeKeyFile(key, fileName)
   await checkLabelFree(publisher, file.label)
   await publisher.disk.makeFolder(publisher.paths.keys, 0o700)
   await publisher.disk.create(keyPath(publisher, file.label), toLine(file.bytes), 0o600)
+  await writeDelegateFiles(publisher, file, delegateFiles)
   return toKeyInfo(file)
+}
+
+/** The delegates of the local keys. The caller must wipe them. */
+export async function listDelegates(publisher: PublisherContext): Promise<readonly Delegate[]> {
+  const keys = await listKeys(publisher)
+  const delegates = await Promise.all(keys.map((key) => readDelegate(publisher, key)))
+  return delegates.filter((delegate) => delegate !== null)
 }
 
 function toKeyInfo({ label, key, feed, drawRoot, isExternal }: KeyInfo): KeyInfo {

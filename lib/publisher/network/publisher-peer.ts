@@ -15,7 +15,9 @@ import { ReleaseStore } from '../../net/feed/release-store.ts'
 import type { HostPort } from '../../net/gossip/discovery/peer-address.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import type { PublisherContext } from '../context.ts'
-import { feedPairs } from '../keys/key-store.ts'
+import { isSignerInvite } from '../keys/delegate-key.ts'
+import { decodeMembership } from '../../core/records/authority/membership.ts'
+import { feedPairs, listDelegates, listKeys } from '../keys/key-store.ts'
 import type { Evidence } from '../../core/records/evidence/types.ts'
 import { openEvidenceStore, rememberInService } from '../home/stored-evidence.ts'
 import type { EvidenceStore } from '../../net/replica/evidence-store.ts'
@@ -45,7 +47,7 @@ export interface PublisherNetworkOptions {
   readonly port: number | null
   /** The TCP port on which the command that has the store accepts peers. */
   readonly tcp?: number
-  /** Membership identity, required in members-only networks. */
+  /** A slot of an invite. A members-only network needs it of a home without a signing key. */
   readonly identity: Identity | null
   /** Whether to dial the nodes that earlier commands met, if there is no DHT. */
   readonly dialsKnownNodes?: boolean
@@ -200,19 +202,18 @@ export class PublisherPeer extends Resource {
   ): Promise<GossipNetwork> {
     const { clock, random, disk, paths } = this.#publisher
     const { identity, dialsKnownNodes = false, ...connection } = network
-    if (identity === null && this.#authority.trustState.trust?.body.access === 'members') {
-      throw new OtaError('USAGE', 'this network accepts connections from members only', {
-        hint: 'enrol once with --invite FILE, created by "ota-publish invite"'
-      })
-    }
+    const trust = this.#authority.trustState.trust?.body
+    const delegates = await listDelegates(this.#publisher)
+    if (trust?.access === 'members' && identity === null && delegates.length === 0)
+      throw await noAccessError(this.#publisher)
     const remembers = dialsKnownNodes && network.bootstrap === 'none'
     const passive = remembers
       ? await openPeerCache(disk, this.#log, `${paths.home}/addresses`)
       : noPeerStore
     this.#knowsNodes = passive.saved.length > 0
-    const trust = this.#authority.trustState.trust?.body
     const pairs = trust !== undefined && isPrivate(trust) ? await feedPairs(this.#publisher) : []
-    for (const { secret } of pairs) this.#connected.push({ close: () => wipe(secret) })
+    for (const { secret } of [...pairs, ...delegates.map(({ pair }) => pair)])
+      this.#connected.push({ close: () => wipe(secret) })
     const replica = { clock, random, log: this.#log, authority: this.#authority, pool: this.pool }
     return createNetwork(
       { ...replica, identity, channel: null },
@@ -225,6 +226,7 @@ export class PublisherPeer extends Resource {
           endpoint?.port ?? temporaryPorts.first + Math.floor(random.next() * temporaryPorts.count),
         keyPair: endpoint?.keyPair ?? null,
         feedPairs: pairs,
+        delegates,
         isSeeder: this.#store !== null,
         rendezvous: false
       }
@@ -332,8 +334,10 @@ export class PublisherPeer extends Resource {
     return Math.round(this.pool.census(this.#publisher.clock.wallMs()).nodes)
   }
 
+  /** Those of nodes, without the signers' own. */
   memberships(): readonly { readonly wire: Bytes }[] {
-    return this.pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
+    const all = this.pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
+    return all.filter(({ wire }) => !isSignerInvite(decodeMembership(wire).invite))
   }
 
   /** Call once the nodes have answered a poll. Without one, their statuses arrive within a minute. */
@@ -368,6 +372,16 @@ export class PublisherPeer extends Resource {
     if (nodes > 0) await writeCensus(this.#publisher, nodes)
     await this.rememberInService()
   }
+}
+
+async function noAccessError(publisher: PublisherContext): Promise<OtaError> {
+  const [key] = await listKeys(publisher)
+  return new OtaError('USAGE', 'this network accepts connections from members and signers only', {
+    hint:
+      key === undefined
+        ? 'this home has no signing key, so pass an invite once with --invite FILE'
+        : `open the key once, so that this home can prove it: ota-publish keys card --label ${key.label}`
+  })
 }
 
 /** Polls `done` twice a second. Throws the error from `late` after `withinMs`. */

@@ -55,7 +55,7 @@ export async function join(context: CommandContext): Promise<CommandResult> {
   if (trust === null) {
     const invite = context.flags.has('invite')
       ? ''
-      : '; a members-only network also needs --invite FILE'
+      : "; a private network also needs a signer's key or --invite FILE"
     context.out.warn(
       `nothing was fetched: pass --peers with an address from "ota-node status"${invite}`
     )

@@ -18,6 +18,9 @@ import { createPublisherContext, writeLine, wroteMessage, readUserFile } from '.
 import { externalSignerFor, readPublicKey, keyMemory, newPassphrase } from '../open-key.ts'
 import { createCard } from '../../../publisher/keys/card.ts'
 import { externalReaderKey } from '../../../publisher/keys/reader-key.ts'
+import { ensureDelegate } from '../../../publisher/keys/delegate-key.ts'
+import { openAuthority } from '../../../publisher/trust-store.ts'
+import { wipe } from '../../../core/trust/secretbox.ts'
 import { openRoleKey } from '../signing-helpers.ts'
 
 /**
@@ -96,6 +99,7 @@ export async function keysCard(context: CommandContext): Promise<CommandResult> 
   const key = await openRoleKey(context, publisher, info)
   try {
     const reader = await externalReaderKey(key)
+    wipe((await ensureDelegate(publisher, key)).pair.secret)
     await writeLine(context, publisher, { path, bytes: await createCard(key, key.sign, reader) })
   } finally {
     wipeKey(key)
@@ -109,7 +113,9 @@ export async function keysExport(context: CommandContext): Promise<CommandResult
   const publisher = createPublisherContext(context)
   const label = context.flags.required('label')
   const path = context.flags.text('output') ?? `${label}.key`
-  const bytes = toLine(await exportKey(publisher, label))
+  const home = await openAuthority(publisher)
+  const withDelegate = home?.trustState.trust?.body.access !== 'any'
+  const bytes = toLine(await exportKey(publisher, label, { withDelegate }))
   if ((await publisher.disk.stat(path)) !== null)
     throw new OtaError('USAGE', `${path} already exists`)
   if (!context.dryRun) await publisher.disk.create(path, bytes, 0o600)

@@ -78,7 +78,8 @@ export async function trustPropose(context: CommandContext): Promise<CommandResu
     feeds = await replaceOwnFeeds(publisher, listed, context)
   }
   const cards = await Promise.all(flags.list('card').map((path) => readCard(publisher, path)))
-  const edits = { add, drop, feeds, cards, isPrivate: flags.has('private') }
+  const access = flags.choice('access', ['any', 'members'])
+  const edits = { add, drop, feeds, cards, access, isPrivate: flags.has('private') }
   return await writeTrustDraft(context, home, edits)
 }
 
@@ -118,7 +119,10 @@ export async function trustRevoke(context: CommandContext): Promise<CommandResul
   return await writeTrustDraft(context, home, { add: [], drop, feeds: readFeeds(context) })
 }
 
-type TrustEdits = Pick<Rotation, 'add' | 'drop' | 'feeds' | 'cards' | 'isPrivate' | 'keep'>
+type TrustEdits = Pick<
+  Rotation,
+  'add' | 'drop' | 'feeds' | 'cards' | 'access' | 'isPrivate' | 'keep'
+>
 
 async function writeTrustDraft(
   context: CommandContext,

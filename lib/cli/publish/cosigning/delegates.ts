@@ -2,14 +2,10 @@
 import { attempt, isOtaError, OtaError } from '../../../core/base/errors.ts'
 import type { RoleName } from '../../../core/records/authority/roles.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
-import { authorRoles, cosignerRoles } from '../../../core/trust/delegation.ts'
+import { authorRoles, cosignerRoles, type Delegate } from '../../../core/trust/delegation.ts'
 import { hasKey } from '../../../core/trust/state/quorum.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
-import {
-  ensureDelegate,
-  readDelegate,
-  type Delegate
-} from '../../../publisher/keys/delegate-key.ts'
+import { ensureDelegate, readDelegate } from '../../../publisher/keys/delegate-key.ts'
 import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
 import { requireKeys } from '../../../publisher/keys/key-store.ts'
 import type { CommandContext } from '../../shared/program.ts'

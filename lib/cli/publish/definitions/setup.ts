@@ -136,7 +136,10 @@ Addresses are saved in the home, as defaults for later commands and for invites.
       draw: repeatable('CARD', 'a key that may randomise the rollout order'),
       builder: repeatable('ORG=CARD', 'a builder that attests releases for an organisation'),
       attest: option('N', 'organisations that must attest a release; default 1 with builders'),
-      access: option('any|members', 'which peers nodes accept; default any'),
+      access: option(
+        'any|members',
+        'who may connect: anyone, or only members and signers; default members if private'
+      ),
       ...trustFlags,
       output: outputFlag('REQ', 'default t1.req'),
       ...section('Single signer', {
@@ -179,6 +182,7 @@ it. The roles are root, release, brake, beacon, draw, build and enrol.${decision
       add: repeatable('ROLE=CARD', 'add a key to a role; a builder as build=ORG=CARD'),
       drop: repeatable('ROLE=LABEL', 'remove a key from a role'),
       private: toggle('encrypt later releases; this cannot be undone'),
+      access: option('any|members', 'who may connect: anyone, or only members and signers'),
       'new-feed': toggle("replace this machine's feed, if it is lost or has forked"),
       card: repeatable('CARD', 'list the reader key of an external signer, from "keys card"'),
       ...nextTrustFlags

@@ -20,7 +20,7 @@ import {
   type SwarmConfig
 } from '../../../publisher/network/settings.ts'
 import { openContext } from '../../../publisher/open-context.ts'
-import { readJoin, writeJoin } from '../../../publisher/trust-store.ts'
+import { openAuthority, readJoin, writeJoin } from '../../../publisher/trust-store.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { readSwarmFlags } from '../network-options.ts'
 
@@ -45,6 +45,17 @@ export async function planMonitorHome(context: CommandContext): Promise<MonitorH
   const name = toShortZ32(source.join.network)
   const path = join(monitorsFolder, name)
   const publisher = openContext(path, terminal.env)
+  const isEnrolled = invite !== null || (await publisher.disk.stat(`${path}/member`)) !== null
+  const own = isEnrolled ? null : await openAuthority(openContext(context.home, terminal.env))
+  if (own?.trustState.trust?.body.access === 'members') {
+    throw new OtaError(
+      'USAGE',
+      'the monitor holds no signing key, so this network would refuse it',
+      {
+        hint: 'pass the file with which nodes join: --invite FILE'
+      }
+    )
+  }
   const given = await resolveSettings(publisher, readSwarmFlags(context), context.config)
   const { peers, bootstrap, host } = inviteDefaults(source.addresses ?? noAddresses)
   const settings = {

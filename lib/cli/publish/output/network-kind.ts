@@ -14,7 +14,10 @@ export function networkKindLines(trust: Trust): readonly string[] {
   }
   if (isPrivate(trust)) {
     return [
-      'this network is private: only members, the nodes with an invite, can read its releases and count in a rollout'
+      'this network is private: only members, the nodes with an invite, can read its releases and count in a rollout',
+      ...(trust.access === 'any'
+        ? ["anyone can connect to it, and read release notes and nodes' statuses"]
+        : [])
     ]
   }
   if (trust.access === 'members') {

@@ -14,7 +14,9 @@ export const HELLO_ROLE = {
   /** The receiver has refused the sender before, and the sender has found too few other peers. */
   needsPeer: 16,
   /** The sender is on an app's swarm and cannot refuse a connection, so do not pass its key on. */
-  sharesSwarm: 32
+  sharesSwarm: 32,
+  /** The sender admits only members and signers. Until a proof arrives, it reads only statements. */
+  needsProof: 64
 } as const
 
 /** Bits of `features` in HELLO: optional capabilities beyond the protocol version. */
@@ -38,7 +40,9 @@ export const HELLO_FEATURE = {
   /** Requests with which a canary asks other nodes to test it, or for their readings. */
   peerTest: 131_072,
   /** Messages between the author of a signing request and its signers. */
-  signing: 262_144
+  signing: 262_144,
+  /** Admits a signer that proves a delegate key. */
+  delegates: 524_288
 } as const
 
 /** The channel and order of the release that a node runs. */

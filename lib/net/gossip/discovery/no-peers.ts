@@ -54,8 +54,8 @@ const refusals: Readonly<Partial<Record<number, readonly [text: string, remedy: 
     'try again in a few minutes, or name another peer with --peers; machines with an invite have places of their own'
   ],
   [BYE.members]: [
-    'it accepts only members',
-    'this machine needs a valid invite: pass it with --invite FILE'
+    'it accepts only members and signers',
+    'pass a valid invite with --invite FILE; a signer needs none, unless the peer is older than 0.34.0'
   ],
   [BYE.banned]: [
     'it has banned this machine for sending invalid records',

@@ -1,24 +1,22 @@
-import { equal, fromText, alloc, concat, type Bytes } from '../../../core/base/bytes.ts'
-import { OtaError } from '../../../core/base/errors.ts'
+import { fromText, type Bytes } from '../../../core/base/bytes.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
 import { HELLO_FEATURE } from '../../../core/records/frames/hello.ts'
 import { signerFrame, type SignerProof } from '../../../core/records/frames/signer.ts'
 import type { StatusReport } from '../../../core/records/status-report.ts'
 import { hash } from '../../../core/trust/hash.ts'
-import { sign, verify, type KeyPair } from '../../../core/trust/keys.ts'
-import { box, boxKeyOf, boxPairOf, openBox, type BoxPair } from '../../../core/trust/private/box.ts'
+import type { KeyPair } from '../../../core/trust/keys.ts'
+import type { BoxPair } from '../../../core/trust/private/box.ts'
 import type { GossipContext } from '../context.ts'
-import { maySeeNames, sendMembershipProof } from '../membership-proof.ts'
+import { maySeeNames, sendProofs, type Credentials } from '../membership-proof.ts'
 import type { GossipOptions } from '../options.ts'
 import type { Peer } from '../peer.ts'
+import { acceptSignerProof, proveFeedKey, proveReaderKey } from '../signer-proof.ts'
 import { withRouteNames } from './route-names.ts'
 import { StatusGossip } from './status-gossip.ts'
 import type { StatusSource } from './status-reporter.ts'
 import type { KnownStatus } from './status-table.ts'
 
-/** Four feeds and a reader key, with room for a change of trust. */
-const signerKeysMax = 16
 const anonymous = { name: '', labels: [], hasInvite: undefined, routeNames: undefined }
 const stateless = {
   channel: '',
@@ -36,7 +34,7 @@ const stateless = {
 
 interface NameGossipDeps {
   readonly status: StatusGossip
-  readonly options: Pick<GossipOptions, 'membership' | 'nodePair' | 'feedPairs' | 'feedKeyOf'>
+  readonly options: Credentials & Pick<GossipOptions, 'feedPairs' | 'feedKeyOf'>
   readonly swarmPair: () => KeyPair | null
 }
 
@@ -131,7 +129,7 @@ export class NameGossip {
   update(peer: Peer): void {
     const proven = this.#links.get(peer)
     if (proven === undefined || this.#privacy !== 'private') return
-    const { membership, nodePair, feedPairs = [] } = this.#deps.options
+    const { feedPairs = [] } = this.#deps.options
     const prove = (key: Bytes, listedKey: Bytes | undefined, create: () => SignerProof): void => {
       if (proven.has(key) || !listedKey || !this.#context.authority.isSignerKey(listedKey)) return
       proven.add(key)
@@ -144,9 +142,7 @@ export class NameGossip {
     if (reader !== null) prove(reader.key, reader.key, () => proveReaderKey(peer, reader))
     if (!maySeeNames(this.#context, peer)) return
     // A signer's publisher relays names only to the members that it can recognise.
-    if (!peer.proofSent && membership !== null && nodePair !== null) {
-      sendMembershipProof(peer, { membership, pair: nodePair })
-    }
+    sendProofs(this.#context, peer, this.#deps.options)
     this.records.offer(peer)
   }
 
@@ -154,12 +150,9 @@ export class NameGossip {
   handleProof(peer: Peer, proof: SignerProof): void {
     const swarmPair = this.#deps.swarmPair()
     const key = proof.kind === 'feed' ? this.#deps.options.feedKeyOf?.(proof.key) : proof.key
-    const canVerify = proof.kind === 'feed' || swarmPair !== null
-    if (key === undefined || !canVerify || peer.signerKeys.length >= signerKeysMax) return
-    if (!verifySignerProof(peer, proof, swarmPair)) {
-      throw new OtaError('BAD_SIGNATURE', 'signer proof does not match this connection')
-    }
-    if (!peer.signerKeys.some((known) => equal(known, key))) peer.signerKeys.push(key)
+    const canVerify = proof.kind !== 'reader' || swarmPair !== null
+    if (key === undefined || !canVerify) return
+    acceptSignerProof(peer, proof, { key, swarmPair })
     this.update(peer)
   }
 
@@ -173,41 +166,4 @@ export class NameGossip {
     if (isFirst) this.records.report({ pair, read: () => this.#own ?? first })
     else this.records.refresh()
   }
-}
-
-type Link = Pick<Peer, 'key' | 'linkKey' | 'outbound'> & {
-  readonly hello?: { readonly features?: number } | null
-}
-
-/** Proves on a connection that a publisher holds a signer's feed key or reader key. */
-export function proveFeedKey(link: Link, pair: KeyPair): SignerProof {
-  return { kind: 'feed', key: pair.key, proof: sign(proofInput(link, link.outbound), pair) }
-}
-
-/** An X25519 key cannot sign, so the proof is a box for the peer's swarm key. */
-export function proveReaderKey(link: Link, pair: BoxPair): SignerProof {
-  const proof = box(proofInput(link, link.outbound), nonceOf(link), pair, boxKeyOf(link.key))
-  return { kind: 'reader', key: pair.key, proof }
-}
-
-/** Whether the peer holds the key. `swarmPair` is needed only for a reader key. */
-export function verifySignerProof(
-  link: Link,
-  { kind, key, proof }: SignerProof,
-  swarmPair: KeyPair | null
-): boolean {
-  const input = proofInput(link, !link.outbound)
-  if (kind === 'feed') return verify(input, proof, key)
-  const opened = swarmPair && openBox(proof, nonceOf(link), key, boxPairOf(swarmPair))
-  return opened !== null && equal(opened, input)
-}
-
-function proofInput({ linkKey }: Link, isFromDialler: boolean): Bytes {
-  return concat([fromText('upswell/gossip/signer'), linkKey, Uint8Array.of(isFromDialler ? 0 : 1)])
-}
-
-/** Both keys are long-lived, so only the nonce separates connections. Older peers use four bytes. */
-function nonceOf({ linkKey, hello }: Link): Bytes {
-  const length = ((hello?.features ?? 0) & HELLO_FEATURE.longNonce) === 0 ? 4 : 24
-  return concat([linkKey.subarray(0, length), alloc(24 - length)])
 }

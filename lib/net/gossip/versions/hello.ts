@@ -4,6 +4,7 @@ import { wireVersions } from '../../../core/records/frames/version-exchange.ts'
 import { compareOrder } from '../../../core/trust/state/release-order.ts'
 import { learnsAddresses, type GossipOptions } from '../options.ts'
 import type { GossipContext } from '../context.ts'
+import { offersProof } from '../membership-proof.ts'
 import { newestBeacon } from '../search/newest-beacon.ts'
 
 /** Builds the HELLO that this node sends when a channel opens. */
@@ -12,12 +13,14 @@ export function buildHello(
   options: GossipOptions,
   shardBits: number
 ): Hello {
-  const { keyPair, membership, nodePair, servesBytes, running, versions } = options
+  const { keyPair, servesBytes, running, versions } = options
   const { trustVersion, digest } = context.authority.heads()
+  const needsProof = context.authority.access() === 'members'
   const roles =
     (servesBytes === false ? 0 : HELLO_ROLE.servesBytes) |
     (context.catchingUp() || isBehindFleet(options) ? HELLO_ROLE.catchingUp : 0) |
-    (membership !== null && nodePair !== null ? HELLO_ROLE.certified : 0) |
+    (offersProof(context, options) ? HELLO_ROLE.certified : 0) |
+    (needsProof ? HELLO_ROLE.needsProof : 0) |
     (options.swarm === undefined ? 0 : HELLO_ROLE.sharesSwarm) |
     (keyPair === null ? 0 : HELLO_ROLE.keepsKey)
   return {
@@ -34,6 +37,7 @@ export function buildHello(
       HELLO_FEATURE.stopRun |
       HELLO_FEATURE.peerTest |
       HELLO_FEATURE.signing |
+      HELLO_FEATURE.delegates |
       // Data connections are unavailable on an app's swarm.
       (options.swarm === undefined && options.dataPort !== 'off' ? HELLO_FEATURE.data : 0) |
       (learnsAddresses(options) ? HELLO_FEATURE.addresses : 0),
@@ -42,7 +46,8 @@ export function buildHello(
     clockS: Math.min(0xffffffff, Math.max(0, Math.floor(context.clock.wallMs() / SECOND))),
     trustVersion,
     digest,
-    running: running?.() ?? null,
+    // A stranger reads the HELLO too. Admitted peers get RUNS.
+    running: needsProof ? null : (running?.() ?? null),
     ...newestBeacon(context)
   }
 }

@@ -77,6 +77,10 @@ export class VersionExchange {
   joined(peer: Peer): void {
     const limit = new TokenBucket(this.#context.clock, 8, SECOND / MINUTE)
     this.#states.set(peer, { rateLimit: limit, notifiedRelease: '' })
+    const isWithheld = this.#context.authority.access() === 'members'
+    const running = isWithheld ? (this.#options.running?.() ?? null) : null
+    if (running !== null && peer.version >= minProtocolVersion)
+      peer.send(FRAME.runs, encodeRuns(running))
     this.#noteChange()
     this.#classifyPeers()
   }
@@ -90,7 +94,7 @@ export class VersionExchange {
     if (this.#states.get(peer)?.rateLimit.take() !== true) return
     peer.running = running
     this.#noteChange()
-    this.#classifyPeers()
+    if (this.#classifyPeers()) this.#context.changed()
   }
 
   handleBehind(peer: Peer, release: Bytes): void {

@@ -13,8 +13,9 @@ test('a key file is encrypted and private, and a card carries nothing secret', a
   t.is(statSync(feed).mode & 0o777, 0o600)
   const exported = await signers.run('a', 'keys', 'export', '--label', 'a', '-o', 'a.key')
   t.is(exported.exit, 0)
-  t.is(readFileSync(signers.file('a.key'), 'utf8'), readFileSync(file, 'utf8'), 'still encrypted')
   await signers.must('other', 'keys', 'import', 'a.key')
+  const imported = signers.file('home-other/config/upswell/keys/a.key')
+  t.is(readFileSync(imported, 'utf8'), readFileSync(file, 'utf8'), 'still encrypted')
   t.ok((await signers.run('other', 'keys', 'list')).stdout.startsWith('a  key '))
   const solo = ['init', '--name', 'x', '--solo', '--key', 'a', '--passphrase-fd', '3', '-y']
   const wrong = await signers.run('other', ...solo)

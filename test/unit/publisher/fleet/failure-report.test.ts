@@ -8,7 +8,7 @@ import {
   proveFeedKey,
   proveReaderKey,
   verifySignerProof
-} from '../../../../lib/net/gossip/status/name-gossip.ts'
+} from '../../../../lib/net/gossip/signer-proof.ts'
 import { realRandom } from '../../../../lib/host/system/random.ts'
 import { openFailures } from '../../../../lib/publisher/fleet/fetch-failures.ts'
 import { privacyExtension } from '../../../../lib/core/records/authority/privacy.ts'
