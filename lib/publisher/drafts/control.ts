@@ -11,7 +11,6 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease, KnownTrust } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import { isLifted, refusals, resumeNumber } from '../../core/trust/queries/release-permission.ts'
-import { translateFormerStage } from './former-stages.ts'
 import { createDraft, type Draft } from './request.ts'
 import type { Brakes, Dispute } from '../../core/evidence/roles/types.ts'
 import { withImmediate } from '../../core/records/authority/pace-extension.ts'
@@ -165,8 +164,6 @@ function widenStage({ id, body }: KnownRelease, stage: WidenTarget): number {
   const last = body.policy.plan.stages.length
   if (stage === 'all') return last
   if (hasStages ? stage >= 2 && stage <= last : stage <= 1) return Math.max(1, stage)
-  const translated = stage > last ? translateFormerStage(body.policy, stage) : null
-  if (translated !== null) return translated
   const what = `release ${toShortZ32(id)}`
   const finish = 'to finish the rollout now, pass --all'
   if (!hasStages || last < 2) {

@@ -69,31 +69,6 @@ test('a renewal leaves its number to a drafted trust', async (t) => {
   t.is(fork.length, 0)
 })
 
-test('widen accepts the stage numbers of the plan with eight stages', async (t) => {
-  const signers = new InProcessSigners(await t.tmp())
-  await signers.createNetwork(['a'])
-  signers.writeBuild('build', '1.0.0')
-  await release(signers, 'a')
-  const stagesOf = async (version: string, flags: string[], targets: number[]) => {
-    signers.writeBuild('build', version)
-    await signers.must('a', 'release', 'file:build', '--alone', ...flags)
-    const stages: unknown[] = []
-    for (const to of targets) {
-      const args = [version, '--to', String(to), '-o', 'file:w.req', '--json']
-      const { exit, lines } = await signers.run('a', 'widen', ...args)
-      stages.push(exit === 0 ? lines.at(-1)?.data?.['stage'] : `exit ${exit}`)
-    }
-    return stages
-  }
-  const hundred = ['--nodes', '100']
-  t.alike(await stagesOf('2.0.0', hundred, [5, 6, 7, 8, 9]), [5, 4, 4, 5, 'exit 3'])
-  const { stderr } = await signers.run('a', 'widen', '2.0.0', '--to', '8', '-o', 'file:w.req')
-  t.ok(stderr.includes('this plan has 5 stages, so --to 8 widens to stage 5'))
-  t.alike(await stagesOf('3.0.0', [...hundred, '--fixes', '2.0.0'], [8, 10, 11]), [6, 7, 'exit 3'])
-  t.alike(await stagesOf('4.0.0', [...hundred, '--plan', 'urgent'], [8]), [5])
-  t.alike(await stagesOf('5.0.0', ['--nodes', '300'], [5, 8]), [5, 'exit 3'])
-})
-
 test('otherwise the warning is its last line', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   const roles = ['--root', '2', '--release', '1', '--allow-split']
