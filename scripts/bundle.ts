@@ -2,7 +2,7 @@
  * Bundles each program from `dist/lib`, for `lib/cli/load-program.ts`. A bundle is one file rather
  * than chunks, so that a running program cannot load part of a newer version after an upgrade.
  */
-import { cpSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { build, type Plugin } from 'esbuild'
 import { bundleForBare } from './bundle-bare.ts'
@@ -85,9 +85,3 @@ for (const { path, text } of [
   writeFileSync(`${path}.${process.pid}`, toAscii(text))
   renameSync(`${path}.${process.pid}`, path)
 }
-
-// Apps without a package manager copy the standalone client from where it was released.
-cpSync(join(dist, 'lib/library/app'), join(dist, 'lib/app'), {
-  recursive: true,
-  filter: (path) => !path.endsWith('.map')
-})
