@@ -133,16 +133,13 @@ function unresolvedVerdict(
   return { result: 'stalled', code: 'STALLED', message: escapeText(summary), summary, lacking: [] }
 }
 
-/**
- * The verdict for a caller whose time has run out. A first install that works so far is a success,
- * since the limit may be meant for 0.22.0, which did not watch the install.
- */
+/** The verdict for a caller whose time has run out. */
 export function lastVerdict(
   release: KnownRelease,
   status: Status | undefined,
   outcome: ObservedRollout['outcome']
 ): RolloutVerdict | null {
-  const verdict = rolloutVerdict(release, status && { ...status, stateAgeMs: Infinity }, outcome)
+  const verdict = rolloutVerdict(release, status, outcome)
   return verdict?.result === 'completed' ? verdict : unresolvedVerdict(release, status, 'atTimeout')
 }
 

@@ -84,13 +84,14 @@ test('a first release succeeds once it has worked on a node for a while', (t) =>
   t.is(resultOf(MINUTE, { state: 'trial', faults: { processes } }), undefined)
 })
 
-test('a time limit that suited 0.22.0 does not fail a first install that works so far', (t) => {
+test('the time limit does not pass a first install that is still being watched', (t) => {
   const last = (row: Parameters<typeof makeRow>[1]) => {
     const fields = { state: 'completed', releases: [release], stateAgeMs: 0 } as const
     return lastVerdict(release, { ...stalled, ...fields, nodeRows: [makeRow('a', row)] }, null)
   }
   const processes = [{ name: 'worker', state: 'unstable', dueMs: null, exit: '' }]
-  t.is(last({ state: 'trial' })?.code, null)
+  t.is(last({ state: 'trial' }), null)
+  t.is(last({ state: 'running' })?.result, 'completed')
   t.is(last({ state: 'trial', faults: { processes } }), null)
   t.is(lastVerdict(release, { ...stalled, stateAgeMs: 0 }, null), null, 'a stall must still last')
 })
