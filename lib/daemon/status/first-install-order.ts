@@ -47,7 +47,7 @@ export function findOtherCommands(
   const hasBegun = (node: Reporter): boolean =>
     node.arm === 'canary' &&
     !equal(node.key, own.key) &&
-    node.live.result !== 'fail' &&
+    node.result.kind !== 'failed' &&
     !isWithdrawn(node)
   const busy = reports.filter(
     ({ state, reason }) => reason?.code === code && state === phases.running.state

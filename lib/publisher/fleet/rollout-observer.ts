@@ -225,7 +225,7 @@ export class RolloutObserver {
       return { facts, view: { ...emptyView, members: view.members }, elapsedMs: 0, network }
     }
     const canaries = pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
-    const failed = canaries.filter((node) => node.live.result === 'fail' || isRetrying(node))
+    const failed = canaries.filter((node) => node.result.kind === 'failed' || isRetrying(node))
     const { hasStages, progress } = facts.rollout.rules
     const sinceMs = !hasStages
       ? Math.max(0, ...canaries.map(({ receivedMs }) => receivedMs))
@@ -437,7 +437,7 @@ export class RolloutObserver {
 function pendingNodes(pool: PoolView, hex: string): ReadonlySet<string> {
   const pending = pool
     .reporters(hex)
-    .filter((node) => node.arm === 'canary' && node.live.result !== 'fail')
+    .filter((node) => node.arm === 'canary' && node.result.kind !== 'failed')
     .filter((node) => !hasSucceeded(node) && !isWithdrawn(node))
   return new Set(pending.map(({ key }) => toZ32(key)))
 }

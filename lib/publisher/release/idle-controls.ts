@@ -2,7 +2,6 @@
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { analysisCodes, type StatusReport } from '../../core/records/status-report.ts'
 import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
-import { markOf } from '../../core/evidence/reports/analysis-mark.ts'
 import { isRetrying } from '../../core/evidence/reports/reporter.ts'
 import { outcomeOf, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
@@ -142,13 +141,13 @@ function whyPlanStays(
   const canaries = fleet.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
   if (target === 'all' && canaries.some(isRetrying)) return null
   // The first node of a hotfix can hold the others back.
-  if (facts.widenTo === 0 && canaries.some(({ live }) => markOf(live) === 'held')) return null
+  if (facts.widenTo === 0 && canaries.some(({ result }) => result.kind === 'doubt')) return null
   if (rules.admitsEveryNode) return 'every node may already upgrade'
   if (target === 'all') return null
   const finish = `to finish it now, run: ota-publish widen ${toShortZ32(facts.id)} --all`
   const stage = Math.max(1, target)
   if (facts.widenTo >= stage) return `the rollout is already widened that far; ${finish}`
-  if (canaries.some(({ live }) => live.tries > 0 || markOf(live) === 'held')) return null
+  if (canaries.some(({ result }) => result.failures > 0 || result.kind === 'doubt')) return null
   if (reportsFinding(fleet, facts)) return null
   if (!rules.hasStages)
     return `the rollout goes node by node, and nothing is known to block it; ${finish}`

@@ -1,6 +1,5 @@
 /** Finds the rollout that a published release has to wait for. */
 import { equal, toHex } from '../../core/base/bytes.ts'
-import { markOf } from '../../core/evidence/reports/analysis-mark.ts'
 import { reportSeq } from '../../core/evidence/reports/checkpoints.ts'
 import { isWithdrawn } from '../../core/evidence/reports/reporter.ts'
 import { wasInService } from '../../core/rollout/outcome/in-service.ts'
@@ -74,10 +73,10 @@ function hasWorked(fleet: FleetKnowledge, facts: ReleaseFacts): boolean {
   const canaries = fleet.pool
     .reporters(facts.hex)
     .filter((node) => node.arm === 'canary' && !isWithdrawn(node))
-  if (failed + held > 0 || canaries.some(({ live }) => live.result === 'fail')) return false
+  if (failed + held > 0 || canaries.some(({ result }) => result.kind === 'failed')) return false
   const havePassed = canaries.every(
-    ({ live }) =>
-      markOf(live) === 'measured' || (live.seq >= reportSeq.success && markOf(live) === undefined)
+    ({ result }) =>
+      result.finding === 'measured' || (result.kind === 'passed' && result.age >= reportSeq.success)
   )
   return (canaries.length > 0 && havePassed) || wasInService(fleet, facts)
 }

@@ -1,7 +1,6 @@
 /** Tells which findings about a release's output and workers a `widen` would accept. */
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
-import { markOf } from '../../core/evidence/reports/analysis-mark.ts'
 import { acceptsErrorOutput } from '../../core/records/authority/control.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -33,5 +32,7 @@ export function hasOpenQuestion(release: Bytes, { pool, statuses }: Fleet): bool
   if (serving.some(({ report }) => report.faults?.finding?.state === 'question')) return true
   return pool
     .reporters(toHex(release))
-    .some(({ key, live }) => markOf(live) === 'held' && !serving.some((one) => equal(one.key, key)))
+    .some(
+      ({ key, result }) => result.kind === 'doubt' && !serving.some((one) => equal(one.key, key))
+    )
 }

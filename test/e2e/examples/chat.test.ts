@@ -32,7 +32,7 @@ test("the guide's chat updates itself while its users write", { timeout: 300_000
   await until('the update', ({ runs }) => runs === '1.0.2')
   const files = { ...chatVersion('1.0.3', 0), 'main.mjs': 'throw new Error("no chat")' }
   const bad = await publisher.release(3, files, { policy: longBakePolicy, supersedes: good.id })
-  await waitFor('a failure', () => publisher.reports(bad.id).some(({ tries }) => tries > 0), {
+  await waitFor('a failure', () => publisher.reports(bad.id).some(({ failures }) => failures > 0), {
     details
   })
   const answers = await Promise.all(

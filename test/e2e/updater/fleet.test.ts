@@ -65,7 +65,7 @@ for (const membership of ['open', 'enrolled'] as const) {
     while (labels.some((label) => label !== '1.0.2')) {
       for (const [i, app] of apps.entries()) labels[i] = await runApp(t, app)
     }
-    t.ok(publisher.reports(second.id).some(({ result }) => result === 'ok'))
+    t.ok(publisher.reports(second.id).some(({ kind }) => kind === 'passed'))
   })
 }
 
@@ -91,5 +91,5 @@ test('a repeated regression in a metric fails the release', socketTimeout, async
   for (let i = 0; i < 5; i++) labels.push(await useApp())
   t.alike(labels, ['1.0.1', '1.0.2', '1.0.1', '1.0.2', '1.0.1'])
   const [report] = publisher.reports(second.id)
-  t.alike([report?.result, report?.tries, report?.dataMask], ['fail', 2, 1])
+  t.alike([report?.kind, report?.failures, report?.dataMask], ['failed', 2, 1])
 })

@@ -193,7 +193,9 @@ test('S63 a node halts only once it has enough of the evidence', async (t) => {
   fleet.run(3 * MINUTE)
   const name = toHex(release)
   const reports = fleet.pool.reporters(name)
-  const good = reports.filter(({ live }) => live.result === 'ok').map(({ live }) => live.idHex)
+  const good = reports
+    .filter(({ result }) => result.kind === 'passed')
+    .map(({ live }) => live.idHex)
   t.ok(good.length >= 8 && reports.length > good.length)
   const peers: Observer[] = []
   for (let number = 0; number < 3; number++) {

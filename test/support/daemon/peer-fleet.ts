@@ -38,6 +38,7 @@ import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { DrivenClock } from '../clocks.ts'
 import { defaultContext } from '../core/analysis.ts'
 import { pairOf } from '../net/test-network.ts'
+import { enrolment } from '../../../lib/core/evidence/reports/result.ts'
 
 type Keys = Pick<OtaJson, 'metrics' | 'peerTest'>
 type Deps = ConstructorParameters<typeof PeerChecks>[0]
@@ -359,7 +360,7 @@ export class PeerFleet {
       aggregate: () => ({ measured: 0 }),
       reporters: () =>
         this.members.flatMap(({ pair: { key }, enrolledMs: receivedMs }) =>
-          receivedMs === null ? [] : { key, receivedMs, arm: 'canary', live: { seq: 0 } }
+          receivedMs === null ? [] : { key, receivedMs, arm: 'canary', result: enrolment }
         )
     }
     const known = { pool, authority: { trustState: { releases } } } as unknown as Deps

@@ -4,7 +4,6 @@ import { Authority } from '../../../lib/core/authority/authority.ts'
 import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY } from '../../../lib/core/base/units.ts'
 import { Pool } from '../../../lib/core/evidence/pool.ts'
-import type { Reporter } from '../../../lib/core/evidence/reports/reporter.ts'
 import { ReleaseStore } from '../../../lib/net/feed/release-store.ts'
 import type { GossipOptions } from '../../../lib/net/gossip/options.ts'
 import { GossipNetwork } from '../../../lib/net/gossip/gossip-network.ts'
@@ -34,6 +33,7 @@ import { openFailures, requestFailures } from '../../../lib/publisher/fleet/fetc
 import { testPolicy } from '../core/policy.ts'
 import type { Release as PackedRelease } from '../net/feed/releases.ts'
 import { inviteText } from './invite-text.ts'
+import type { Result } from '../../../lib/core/evidence/reports/result.ts'
 
 const clock = realClock()
 const silent = (): void => {}
@@ -173,16 +173,18 @@ export class LoopbackPublisher {
   }
 
   /** The latest report of each reporter. */
-  reports(release: Bytes): readonly Reporter['live'][] {
-    return this.#pool.reporters(toHex(release)).map(({ live }) => live)
+  reports(release: Bytes): readonly (Result & { readonly dataMask: number })[] {
+    return this.#pool
+      .reporters(toHex(release))
+      .map(({ result, live }) => ({ ...result, dataMask: live.dataMask }))
   }
 
   /** Resolves once the report of the release's only reporter matches. */
-  async waitForReport(release: Bytes, matches: (live: Reporter['live']) => boolean): Promise<void> {
+  async waitForReport(release: Bytes, matches: (result: Result) => boolean): Promise<void> {
     await new Promise<void>((resolve) => {
       const check = (): void => {
         const [reporter] = this.#pool.reporters(toHex(release))
-        if (reporter === undefined || !matches(reporter.live)) return
+        if (reporter === undefined || !matches(reporter.result)) return
         stop()
         resolve()
       }

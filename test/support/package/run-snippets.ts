@@ -85,7 +85,7 @@ async function runLauncher(t: TestContext, folder: string, snippet: string): Pro
     policy: longBakePolicy,
     supersedes: second.id
   })
-  await app.runUntil(() => publisher.reports(bad.id).some(({ result }) => result === 'fail'))
+  await app.runUntil(() => publisher.reports(bad.id).some(({ kind }) => kind === 'failed'))
   await app.stop()
   // The restart also tests the bundler recipe.
   const [, ...command] =
@@ -123,7 +123,7 @@ async function runTool(t: TestContext, folder: string, snippet: string): Promise
   const bad = await publisher.release(2, appTree(3), outlastsKill)
   t.is(await runAndCheck(), 'runs 1\n')
   t.ok((await runAndCheck()).includes('bad release'))
-  await publisher.waitForReport(bad.id, ({ tries }) => tries === 1)
+  await publisher.waitForReport(bad.id, ({ failures }) => failures === 1)
   await publisher.release(3, appTree(4), { policy: longBakePolicy, supersedes: bad.id })
   await runAndCheck()
   t.is(await runAndCheck(), 'runs 4\n', 'the crash was reported without another run, and fixed')
@@ -149,7 +149,7 @@ async function runData(t: TestContext, folder: string, snippet: string): Promise
   await app.runUntil(() => shows(2))
   const fields = { policy: longBakePolicy, supersedes: second.id }
   const bad = await publisher.release(3, dataTree(3), fields)
-  await app.runUntil(() => publisher.reports(bad.id).some(({ result }) => result === 'fail'))
+  await app.runUntil(() => publisher.reports(bad.id).some(({ kind }) => kind === 'failed'))
   t.ok(shows(2), 'the invalid data was reported and never used')
   t.alike(app.exits, ['SIGKILL'], app.output)
   await app.stop()

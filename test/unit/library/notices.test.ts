@@ -80,7 +80,9 @@ test('a release waits for a newer installer, whether or not its statement says s
     installation.isOnline = false
     await installation.run()
     t.alike(installation.notices, { required, incompatible }, 'a start knows that offline')
-    t.absent(hub.pool.reporters(Buffer.from(version.id).toString('hex')).some((r) => r.live.tries))
+    t.absent(
+      hub.pool.reporters(Buffer.from(version.id).toString('hex')).some((r) => r.result.failures)
+    )
 
     installation.isOnline = true
     installation.reinstall(between)

@@ -122,8 +122,8 @@ test('a resume gives a subscriber new turns, and its success counts', async (t) 
   await program.pass(HOUR)
   const reports = hub.pool.reporters(Buffer.from(version.id).toString('hex'))
   t.alike(
-    reports.map(({ live }) => [live.result, live.tries]),
-    [['ok', 0]]
+    reports.map(({ result }) => [result.kind, result.failures]),
+    [['passed', 0]]
   )
 })
 

@@ -251,7 +251,7 @@ function failedReporters(
   return sets
     .filter((set) => set.options.arm === arm)
     .flatMap((set) => set.counted().filter((reporter) => reporter.operator === operator))
-    .filter(({ live }) => live.result === 'fail')
+    .filter(({ result }) => result.kind === 'failed')
     .toSorted(byRank)
 }
 
@@ -403,10 +403,10 @@ function countDistinctBaseline(
   const failed = new Set<string>()
   for (const set of sets) {
     if (set.options.arm !== 'baseline') continue
-    for (const { hex, live } of set.counted()) {
+    for (const { hex, result } of set.counted()) {
       if (conflicts.has(hex)) continue
       enrolled.add(hex)
-      if (live.result === 'fail') failed.add(hex)
+      if (result.kind === 'failed') failed.add(hex)
     }
   }
   return { failed: failed.size, enrolled: enrolled.size }

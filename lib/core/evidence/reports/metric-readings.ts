@@ -50,12 +50,12 @@ function hasEnoughReadings({ expected, buckets }: ArmReadings): boolean {
 function readArm(set: StageSet, metric: number, excluded: ReadonlySet<string>): ArmReadings {
   let expected = 0
   const buckets: number[] = []
-  for (const { hex, live } of set.counted()) {
+  for (const { hex, live, result } of set.counted()) {
     if (excluded.has(hex) || ((live.dataMask >> metric) & 1) === 0) continue
     expected++
     const reading = live.metrics.find((entry) => entry.metric === metric)
     if (reading !== undefined) buckets.push(reading.bucket)
-    else if (live.result === 'fail') buckets.push(worstBucket)
+    else if (result.kind === 'failed') buckets.push(worstBucket)
   }
   return { expected, buckets }
 }

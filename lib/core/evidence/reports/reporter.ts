@@ -1,10 +1,11 @@
 /** Tracks one node's reports in a stage and detects contradictions among them. */
 import { toChars, toHex, type Bytes } from '../../base/bytes.ts'
-import type { Cause, Evidence, Metric } from '../../records/evidence/types.ts'
+import type { Evidence, Metric } from '../../records/evidence/types.ts'
 import type { Arm } from '../stage-plan.ts'
 import type { U64 } from '../draws.ts'
 import type { SetView } from '../gossip-interface.ts'
 import { viewMember } from '../set-view-index.ts'
+import { decodeResult, enrolment, type Result } from './result.ts'
 
 /**
  * A verified report in compact form. An 18-stage rollout produces about 100,000, and strings take a
@@ -14,12 +15,8 @@ export interface StageReport {
   readonly idHex: string
   /** The wire form, one character per byte. */
   readonly chars: string
-  /** 0 for Enrol, checkpoint + 1 for Outcome. */
-  readonly seq: number
   readonly dataMask: number
-  readonly result: 'none' | 'ok' | 'fail' | 'unable'
-  readonly cause: Cause
-  readonly tries: number
+  readonly result: Result
   readonly metrics: readonly Metric[]
 }
 
@@ -39,8 +36,9 @@ export interface Reporter {
   /** When its enrolment was first received, in ms. Affects widening only, never a halt. */
   receivedMs: number
   reports: readonly StageReport[]
-  /** The report with the highest sequence number. */
+  /** The latest report, and what it says. */
   live: StageReport
+  result: Result
   /** The reports contradict each other and are kept as proof. */
   conflict: boolean
 }
@@ -56,34 +54,31 @@ export function toStageReport(evidence: Evidence, id: Bytes): StageReport | null
   const { body, seq } = evidence
   const idHex = toHex(id)
   const chars = toChars(evidence.wire)
-  if (body.tag === 'enrol') {
-    const { dataMask } = body.enrol
-    const noOutcome = { result: 'none', cause: 'none', tries: 0, metrics: noMetrics } as const
-    return { idHex, chars, seq, dataMask, ...noOutcome }
-  }
+  if (body.tag === 'enrol')
+    return { idHex, chars, dataMask: body.enrol.dataMask, result: enrolment, metrics: noMetrics }
   if (body.tag !== 'outcome') return null
-  const { dataMask, result, cause, tries } = body.outcome
+  const { dataMask } = body.outcome
   const metrics = body.outcome.metrics.length === 0 ? noMetrics : body.outcome.metrics
-  return { idHex, chars, seq, dataMask, result, cause, tries, metrics }
+  return { idHex, chars, dataMask, result: decodeResult({ ...body.outcome, seq }), metrics }
 }
 
 const noMetrics: readonly Metric[] = []
 
-/**
- * The outcome of a node whose host cannot run the release. Older nodes reject `unable` outside the
- * shadow phase, and read this as a node that is still upgrading.
- */
-export const withdrawal = { seq: 1, result: 'ok', cause: 'hand-over', tries: 0 } as const
-
-/** A node that failed and awaits its retry has no final result yet. */
-export function isRetrying({ arm, live }: Reporter): boolean {
-  return arm === 'canary' && live.result !== 'fail' && live.tries > 0 && live.seq < 2
+/** The one test for a pass. A doubt is none, and neither is a baseline node's report. */
+export function hasPassed({ arm, conflict, result }: Reporter): boolean {
+  return arm === 'canary' && !conflict && result.kind === 'passed'
 }
 
-/** A withdrawn node counts neither for nor against the release until it reports again. */
-export function isWithdrawn({ live }: Reporter): boolean {
-  const { seq, result, cause, tries } = withdrawal
-  return live.cause === cause && live.seq === seq && live.result === result && live.tries === tries
+export function hasAbstained({ result }: Reporter): boolean {
+  return result.finding === 'abstained'
+}
+
+export function isRetrying({ arm, result }: Reporter): boolean {
+  return arm === 'canary' && result.kind === 'retrying'
+}
+
+export function isWithdrawn({ result }: Reporter): boolean {
+  return result.kind === 'withdrawn'
 }
 
 /** Adds a verified report. Returns whether it should be relayed. */
@@ -95,7 +90,8 @@ export function recordReport(reporter: Reporter, report: StageReport): boolean {
   const previous = reporter.live
   reporter.reports = all.slice(0, maxReports)
   reporter.conflict = contradicts(reporter.reports)
-  reporter.live = reporter.reports.reduce((a, b) => (b.seq > a.seq ? b : a))
+  reporter.live = reporter.reports.reduce((a, b) => (b.result.age > a.result.age ? b : a))
+  reporter.result = reporter.live.result
   // A consistent older report is kept only to detect later contradictions.
   return reporter.conflict
     ? !wasConflict || reporter.reports.includes(report)
@@ -114,10 +110,9 @@ function contradicts(reports: readonly StageReport[]): boolean {
     reports.some(
       (b, j) =>
         j > i &&
-        (a.seq === b.seq ||
+        (a.result.age === b.result.age ||
           a.dataMask !== b.dataMask ||
-          (a.result === 'fail' && b.seq > a.seq) ||
-          (b.result === 'fail' && a.seq > b.seq))
+          (a.result.age < b.result.age ? a : b).result.kind === 'failed')
     )
   )
 }

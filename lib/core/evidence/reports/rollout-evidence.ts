@@ -81,6 +81,7 @@ export class RolloutEvidence {
       receivedMs: nowMs,
       reports: [report],
       live: report,
+      result: report.result,
       conflict: false
     })
     return {

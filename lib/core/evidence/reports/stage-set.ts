@@ -5,7 +5,6 @@ import type { Arm } from '../stage-plan.ts'
 import { type U64, byRank, type Ranked } from '../draws.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
 import { OVERHEAD_BYTES } from '../evidence-budget.ts'
-import { announcesRetry, markOf } from './analysis-mark.ts'
 import { advertisedReports, isWithdrawn, type Reporter } from './reporter.ts'
 
 /** The identity and size limits of a stage set. */
@@ -171,25 +170,26 @@ export class StageSet {
     for (const reporter of this.counted()) {
       if (exclusions.nodes.has(reporter.hex) || isWithdrawn(reporter)) continue
       enrolled++
-      const { live } = reporter
-      const fails = live.result === 'fail' && !exclusions.failures.has(reporter)
+      const { result } = reporter
+      const fails = result.kind === 'failed' && !exclusions.failures.has(reporter)
       const operator = operators.get(reporter.operator) ?? { n: 0, failed: 0 }
       operator.n++
       operators.set(reporter.operator, operator)
       for (let c = 0; c < checkpoints; c++) {
         if (isAtRisk(reporter, c, exclusions.opened)) atRisk[c] = (atRisk[c] ?? 0) + 1
       }
-      const mark = markOf(live)
-      if (mark === 'measured' || mark === 'held') counts[mark]++
-      if (live.seq === 0 || mark === 'held' || announcesRetry(live)) counts.pending++
-      const isEarly = mark === 'measured' && this.options.measuredPassEndsBake
-      if (live.result === 'fail' || isEarly || live.seq >= this.options.inBake) done++
-      else if (mark !== 'held') silentFrom.push(nextDeadline(reporter, deadlines))
+      if (result.finding === 'measured') counts.measured++
+      if (result.kind === 'doubt') counts.held++
+      if (result.age === 0 || result.kind === 'doubt' || result.kind === 'retrying')
+        counts.pending++
+      const isEarly = result.finding === 'measured' && this.options.measuredPassEndsBake
+      if (result.kind === 'failed' || isEarly || result.age >= this.options.inBake) done++
+      else if (result.kind !== 'doubt') silentFrom.push(nextDeadline(reporter, deadlines))
       if (!fails) continue
       failed++
-      if (live.tries >= 2) counts.confirmed++
+      if (result.failures >= 2) counts.confirmed++
       operator.failed++
-      const index = Math.min(live.seq, checkpoints) - 1
+      const index = Math.min(result.age, checkpoints) - 1
       failedAt[index] = (failedAt[index] ?? 0) + 1
     }
     silentFrom.sort((a, b) => a - b)
@@ -201,14 +201,14 @@ export class StageSet {
  * Whether a node passed checkpoint `c`, failed at it, or may still report on it. A baseline node whose
  * own stage has opened may have upgraded, so it counts only for what it has reported.
  */
-function isAtRisk({ live, ownStage, arm }: Reporter, c: number, opened: number): boolean {
-  if (live.seq > c) return true
-  return live.result !== 'fail' && (arm === 'canary' || ownStage > opened)
+function isAtRisk({ result, ownStage, arm }: Reporter, c: number, opened: number): boolean {
+  if (result.age > c) return true
+  return result.kind !== 'failed' && (arm === 'canary' || ownStage > opened)
 }
 
 function nextDeadline(
-  { receivedMs, live }: Reporter,
+  { receivedMs, result }: Reporter,
   { checkpointsMs, graceMs }: ReportDeadlines
 ): number {
-  return receivedMs + (checkpointsMs[live.seq] ?? Infinity) + graceMs
+  return receivedMs + (checkpointsMs[result.age] ?? Infinity) + graceMs
 }

@@ -274,7 +274,7 @@ function hasReachedEveryMember(context: RolloutContext, run: Run): boolean {
   if (own?.isReporter === true && !own.isFinished && !skipsStages) return false
   const isAwaited = (node: Reporter): boolean =>
     !(skipsStages && hasBaked(node)) &&
-    (node.live.tries > 0 || !isGone(livenessOf(context, run, node)))
+    (node.result.failures > 0 || !isGone(livenessOf(context, run, node)))
   if (canariesOf(context).some(isAwaited)) return false
   const running = channelMembers(input, facts.rollout)
     .filter((member) => !isOffline(context, run, member))

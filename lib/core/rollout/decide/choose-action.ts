@@ -1,7 +1,5 @@
-import { equal, fromChars, type Bytes } from '../../base/bytes.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
 import { rollbackDelayMs } from '../../evidence/draws.ts'
-import { markOf } from '../../evidence/reports/analysis-mark.ts'
-import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import {
   haltRollsBack,
   rolloutPosition,
@@ -35,7 +33,7 @@ import {
 import type { RolloutAction, ConditionId } from '../state/decision.ts'
 import { actionForRelease, type DecisionState, type ChosenAction } from './release-action.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
-import type { Run, OwnEnrolment } from '../state/memory.ts'
+import { markOf, type Run, type OwnEnrolment } from '../state/memory.ts'
 import { once } from '../../base/once.ts'
 import { isTooNew } from '../eligibility/min-age.ts'
 import { catchUpCandidates, missedReleases } from '../eligibility/intermediate-release.ts'
@@ -419,11 +417,9 @@ function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
   const own = input.pool
     .reporters(facts.hex)
     .find(({ key, stage }) => stage === run.stage && equal(key, input.self.nodeKey))
-  if (own?.arm !== 'canary' || own.live.result === 'fail') return run
-  const { arm, stage, live, receivedMs: enrolMs } = own
-  const { body, seq } = decodeEvidence(fromChars(live.chars), input.trustState.network)
-  if (body.tag !== 'enrol' && body.tag !== 'outcome') return run
-  const { stratum, dataMask } = body.tag === 'enrol' ? body.enrol : body.outcome
+  if (own?.arm !== 'canary' || own.result.kind === 'failed') return run
+  const { arm, stage, stratum, result, receivedMs: enrolMs } = own
+  const { dataMask } = own.live
   const enrolment = {
     // A report with another mask would contradict the earlier ones.
     ...(dataMask === 0 ? {} : { dataMask }),
@@ -432,10 +428,10 @@ function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
     stratum,
     enrolMs,
     isReporter: true,
-    seq,
-    isFinished: seq >= reportSeq.last
+    seq: result.age,
+    isFinished: result.age >= reportSeq.last
   }
-  return { ...run, enrolments: [...run.enrolments, { ...enrolment, mark: markOf(live) }] }
+  return { ...run, enrolments: [...run.enrolments, { ...enrolment, mark: markOf(result) }] }
 }
 
 /** Whether the node runs the release, or is installing it, and a resume has discarded its reports. */

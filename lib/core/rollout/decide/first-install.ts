@@ -89,7 +89,7 @@ function hasWaitedWithoutFailure({ builder, wakeup }: DecisionState, facts: Rele
   const { pool } = builder.input
   const run = builder.getRun(hex)
   if (networkRules(pool).hasVerdicts || run === null || run.stage === 0) return false
-  if (pool.reporters(hex).some(({ live }) => live.tries > 0)) return false
+  if (pool.reporters(hex).some(({ result }) => result.failures > 0)) return false
   if (rollout.rules.holdDelaysFirstInstall && pool.aggregate(hex).held > 0) return false
   const { policy } = rollout
   return wakeup.reached(

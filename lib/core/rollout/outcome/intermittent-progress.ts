@@ -5,9 +5,8 @@
  */
 import { HOUR, PPM } from '../../base/units.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
-import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { isRetrying, isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
@@ -63,7 +62,7 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
   // A release that was queued is overdue from the start, so its reports must be old as well.
   const successMs = policy.gate.checkpointsMs[checkpoint.success] ?? 0
   const hasOldPass = passes.some(
-    ({ node, signedMs }) => node.live.seq >= reportSeq.success || nowMs >= signedMs + successMs
+    ({ node, signedMs }) => node.result.age >= reportSeq.success || nowMs >= signedMs + successMs
   )
 
   const stages = stagePlan.list.filter(({ population }) => population === 0)
@@ -120,10 +119,10 @@ function canariesOf({ pool, trustState }: Knowledge, { hex }: ReleaseFacts): rea
 }
 
 function resultOf(node: Reporter): Canary['result'] {
-  const { live } = node
-  if (live.result === 'fail' || isRetrying(node)) return 'failed'
-  if (live.result !== 'ok') return 'pending'
-  return markOf(live) === 'held' ? 'worse' : 'passed'
+  const { kind } = node.result
+  if (kind === 'failed' || kind === 'retrying') return 'failed'
+  if (kind === 'trying') return 'pending'
+  return kind === 'doubt' ? 'worse' : 'passed'
 }
 
 /** Machines have faults of their own: allow the plan's ceiling plus two standard deviations. */
@@ -161,7 +160,7 @@ function mustHalt(
   results: number
 ): boolean {
   const failed = bad.filter(({ result }) => result === 'failed')
-  const attempts = failed.reduce((sum, { node }) => sum + node.live.tries, 0)
+  const attempts = failed.reduce((sum, { node }) => sum + node.result.failures, 0)
   return (
     networkRules(input.pool).reportsCanHalt &&
     attempts >= 2 &&

@@ -67,7 +67,7 @@ function finishedWithoutVerdict({ pool }: MembersInput, facts: ReleaseFacts): re
   return pool
     .reporters(facts.hex)
     .filter(({ hex, conflict }) => !conflict && !pool.presence.has(hex))
-    .filter(({ live }) => live.result === 'ok' && live.seq >= reportSeq.closing)
+    .filter(({ result }) => result.kind !== 'failed' && result.age >= reportSeq.closing)
 }
 
 /** The online nodes that run another release of the channel, as they do if this one was skipped. */

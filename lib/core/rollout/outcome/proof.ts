@@ -3,9 +3,8 @@
  * `outcome.ts` whose word a machine believes. Neither can complete a rollout that `findProof` refuses.
  */
 import { equal } from '../../base/bytes.ts'
-import { announcesRetry, hasAbstained, markOf } from '../../evidence/reports/analysis-mark.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { hasAbstained, hasPassed, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
@@ -57,14 +56,6 @@ export function completeRun(
   run: Run
 ): Run {
   return findProof(input, facts) === null ? run : { ...run, phase: 'completed' }
-}
-
-/** Whether a canary's latest report is a success. A plan may need a later one of those. */
-export function hasPassed(node: Reporter): boolean {
-  const { arm, conflict, live } = node
-  if (arm !== 'canary' || conflict || live.result !== 'ok') return false
-  const mark = markOf(live)
-  return mark !== 'held' && mark !== 'analysing' && !isWithdrawn(node) && !announcesRetry(live)
 }
 
 /** Whether the canary's success also speaks for the members that have yet to upgrade. */

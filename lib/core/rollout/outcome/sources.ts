@@ -171,7 +171,7 @@ export function age(input: Knowledge, facts: ReleaseFacts): Outcome | null {
   const endMs = body.head.issuedMs + expectedDuration(body.policy).withoutTrafficMs
   if (nowMs < endMs + 7 * DAY) return null
   const { done, failed, held } = pool.aggregate(hex)
-  const hasDoubts = held > 0 || pool.reporters(hex).some(({ live }) => live.tries > 0)
+  const hasDoubts = held > 0 || pool.reporters(hex).some(({ result }) => result.failures > 0)
   const isWaived =
     widenTo >= body.policy.plan.stages.length && unacceptedFailures(input, facts).length === 0
   if (rollout.rules.doubtsOutlastAge && hasDoubts && !isWaived) return null

@@ -56,7 +56,9 @@ function failedConversions(fleet: FleetKnowledge, earlier: readonly ReleaseFacts
 
 function failedNodes({ pool }: FleetKnowledge, { hex }: ReleaseFacts): readonly string[] {
   const reporters = pool.reporters(hex)
-  return reporters.filter(({ arm, live }) => arm === 'canary' && live.tries > 0).map((n) => n.hex)
+  return reporters
+    .filter(({ arm, result }) => arm === 'canary' && result.failures > 0)
+    .map((n) => n.hex)
 }
 
 /** `findBadReleases` for the releases of the channel that precede `facts`. */

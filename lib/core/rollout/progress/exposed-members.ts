@@ -1,11 +1,10 @@
 /** Finds the members that have started a release and not passed it. The switch rule limits them. */
 import { MINUTE } from '../../base/units.ts'
 import { rulesOf } from '../../evidence/modes.ts'
-import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { hasPassed, isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
-import { hasPassed, vouches } from '../outcome/proof.ts'
+import { vouches } from '../outcome/proof.ts'
 import { acceptanceMs, dateOf } from '../state/accepted-failures.ts'
 import { livenessOf } from '../state/liveness.ts'
 import type { Run } from '../state/memory.ts'
@@ -45,7 +44,7 @@ export function exposedMembers(context: RolloutContext, run: Run): readonly Repo
  */
 function hasYetToBegin(context: RolloutContext, run: Run, node: Reporter): boolean {
   const liveness = livenessOf(context, run, node)
-  if (node.live.seq !== reportSeq.enrolment || liveness === 'vanished') return false
+  if (node.result.age !== reportSeq.enrolment || liveness === 'vanished') return false
   const heardMs = context.input.pool.presence.get(node.hex)?.heardMs ?? -Infinity
   return heardMs > node.receivedMs + reportDueMs(context, checkpoint.success)
 }
@@ -66,7 +65,7 @@ export function noteDepartures(context: RolloutContext, run: Run): Run {
   const hasLeft = (node: Reporter): boolean =>
     presence.get(node.hex)?.state === 'left' && livenessOf(context, run, node) === 'left'
   const hasFinding = (node: Reporter): boolean =>
-    node.live.tries > 0 || markOf(node.live) === 'held' || !runsRelease(context, node)
+    node.result.failures > 0 || node.result.kind === 'doubt' || !runsRelease(context, node)
   const kept = before.filter((hex) => presence.get(hex)?.subject !== context.facts.rollout.subject)
   const added = exposedMembers(context, run).filter((node) => hasLeft(node) && !hasFinding(node))
   if (kept.length === before.length && added.length === 0) return run

@@ -51,7 +51,7 @@ export function exposureWait(context: RolloutContext, run: Run): Wait | null {
 /** Of members that have enrolled together and not begun, the earlier one keeps its place. */
 function isBehind(context: RolloutContext, node: Reporter, own: Reporter | undefined): boolean {
   if (own === undefined || node === own) return node === own
-  if (node.live.seq !== reportSeq.enrolment || runsRelease(context, node)) return false
+  if (node.result.age !== reportSeq.enrolment || runsRelease(context, node)) return false
   const { network } = context.input.trustState
   const laterMs = reportedMs(node, network) - reportedMs(own, network)
   return laterMs === 0 ? node.hex > own.hex : laterMs > 0 && laterMs < togetherMs

@@ -52,6 +52,7 @@ function precedesFailure(context: RolloutContext, run: Run): boolean {
   // A canary that has a result or is off cannot block the rollout. Any other would have by now,
   // unless it began only after it had failed itself, as at a block height.
   return earlier.some(
-    (canary) => hasSucceeded(canary) || canary.live.tries > 0 || seenRunningMs(canary) < failedMs
+    (canary) =>
+      hasSucceeded(canary) || canary.result.failures > 0 || seenRunningMs(canary) < failedMs
   )
 }

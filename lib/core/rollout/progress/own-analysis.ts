@@ -89,7 +89,7 @@ export function awaitsAnalyses(context: RolloutContext, stage: number): boolean 
   if (!rulesOf(context).trustsMeasurements) return false
   const dueMs = analysisSettings(policy).extendedMs + policy.time.reportMs
   return canariesOf(context)
-    .filter((reporter) => reporter.stage === stage && reporter.live.seq === reportSeq.enrolment)
+    .filter((reporter) => reporter.stage === stage && reporter.result.age === reportSeq.enrolment)
     .some(({ receivedMs }) => requiresData(context) || !wakeup.reached(receivedMs + dueMs))
 }
 

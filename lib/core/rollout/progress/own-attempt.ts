@@ -1,9 +1,9 @@
 /** What this node has done in a rollout so far. An enrolment alone gives it no right to upgrade. */
 import { equal, type Bytes } from '../../base/bytes.ts'
-import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { includesId } from '../state/input.ts'
 import type { OwnEnrolment, Run } from '../state/memory.ts'
 import type { RolloutContext } from './context.ts'
+import { withdrawal } from '../../evidence/reports/result.ts'
 
 export function canaryEnrolment(run: Run): OwnEnrolment | undefined {
   return run.enrolments.find(({ arm }) => arm === 'canary')
@@ -12,7 +12,7 @@ export function canaryEnrolment(run: Run): OwnEnrolment | undefined {
 /** A marked report can have the same number as a withdrawal, and so can a first failure. */
 export function hasWithdrawn(run: Run): boolean {
   const own = canaryEnrolment(run)
-  return own?.seq === withdrawal.seq && own.mark === undefined && run.failedTries === 0
+  return own?.seq === withdrawal.age && own.mark === undefined && run.failedTries === 0
 }
 
 /** Whether the release has been started on this node, in this rollout or before a resume. */

@@ -1,7 +1,6 @@
 /** Tells when the results of other nodes make further waiting unnecessary. */
 import type { Precedent } from '../analysis/analysis.ts'
-import { hasAbstained, markOf } from '../../evidence/reports/analysis-mark.ts'
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { hasAbstained, isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
@@ -18,7 +17,7 @@ export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
   const isFirstStage =
     healthy === null
       ? pool.aggregate(hex).measured === 0
-      : !healthy.some(({ live }) => markOf(live) === 'measured')
+      : !healthy.some(({ result }) => result.finding === 'measured')
   if (!isFirstStage || !networkRules(pool).trustsSuccesses)
     return { isFirstStage, isFirstNode: isFirstStage }
   const isPassed = (healthy ?? pool.reporters(hex)).some(
@@ -57,7 +56,7 @@ export function idleObservationMs(context: RolloutContext): number {
   const { input, facts } = context
   const { periodMs, idleMs, followMs, followMeasuredMs } = analysisSettings(facts.rollout.policy)
   const reporters = input.pool.reporters(facts.hex)
-  const failed = reporters.filter(({ live }) => live.tries > 0)
+  const failed = reporters.filter(({ result }) => result.failures > 0)
   const isDoubtful = 10 * failed.length > reporters.length || input.node.analysis?.isRising === true
   if (isDoubtful || !rulesOf(context).haltsAfterCompletion) return periodMs
   if (!isFirstNodeDone(context)) return idleMs

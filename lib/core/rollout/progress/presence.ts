@@ -7,7 +7,6 @@ import { stageAt, type RolloutContext, canariesOf } from './context.ts'
 import { assignedNodes, isCensusExact } from './stage-size.ts'
 import { hasMajority, isCensusOver, isGone, isOffline, livenessOf } from '../state/liveness.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
-import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import type { StageCount } from '../../evidence/reports/aggregator.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 
@@ -62,7 +61,7 @@ export function stillBaking(context: RolloutContext, run: Run): readonly Reporte
   const lastSeq = checkpointsInBake(context.facts.rollout, stageAt(context, run.stage)?.bakeMs ?? 0)
   return canariesOf(context)
     .filter(
-      ({ stage, live }) => stage === run.stage && live.result !== 'fail' && live.seq < lastSeq
+      ({ stage, result }) => stage === run.stage && result.kind !== 'failed' && result.age < lastSeq
     )
     .filter((reporter) => !isWithdrawn(reporter))
 }
@@ -71,7 +70,7 @@ export function stillBaking(context: RolloutContext, run: Run): readonly Reporte
 export function departedNodes(context: RolloutContext, run: Run): readonly Reporter[] {
   if (context.input.pool.presence.size === 0) return []
   return stillBaking(context, run).filter(
-    (node) => markOf(node.live) !== 'measured' && isGone(livenessOf(context, run, node))
+    (node) => node.result.finding !== 'measured' && isGone(livenessOf(context, run, node))
   )
 }
 
@@ -81,7 +80,7 @@ export function stageCounts(context: RolloutContext, run: Run): StageCount | und
   const departed = departedNodes(context, run)
   if (counts === undefined || departed.length === 0) return counts
   const pending = departed.filter(
-    ({ live }) => live.seq === reportSeq.enrolment || live.tries > 0
+    ({ result }) => result.age === reportSeq.enrolment || result.failures > 0
   ).length
   return {
     ...counts,

@@ -2,7 +2,6 @@
  * Holds a rollout while upgraded nodes report a gross rise in memory, CPU or error output, or that
  * other members of their group have failed.
  */
-import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { type RolloutContext, canariesOf } from './context.ts'
 import { rulesOf } from '../../evidence/modes.ts'
@@ -31,7 +30,7 @@ export function resourceHolders(context: RolloutContext): readonly Reporter[] {
   const { trustsMeasurements, holdsForSigners } = rulesOf(context)
   if (held === 0 || !(trustsMeasurements || holdsForSigners)) return []
   const holders = canariesOf(context)
-    .filter(({ live, conflict }) => !conflict && markOf(live) === 'held')
+    .filter(({ result, conflict }) => !conflict && result.kind === 'doubt')
     .filter(({ stage }) => !isResourceHoldOverridden(context, stage))
   return holders.length > Math.floor(n / 100) ? holders : []
 }

@@ -1,7 +1,11 @@
 /** Sorts the members of a small plan by what they have reported. */
 import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
-import { hasAbstained, markOf } from '../../evidence/reports/analysis-mark.ts'
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import {
+  hasAbstained,
+  hasPassed,
+  isWithdrawn,
+  type Reporter
+} from '../../evidence/reports/reporter.ts'
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { drawPosition } from '../../evidence/draws.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
@@ -75,7 +79,7 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
     // A node that has passed its retry keeps reporting, so its failure cannot be dated.
     const isOvercome =
       hasSucceeded(reporter) && !networkRules(input.pool).reportsCanHalt && facts.widenTo > 0
-    if (!isExcused && !isOvercome) tries += reporter.live.tries
+    if (!isExcused && !isOvercome) tries += reporter.result.failures
     if (!reporter.conflict) lists[isExcused && blocking.has(state) ? 'gone' : state].push(reporter)
   }
   const { broken, ...queue } = queueOf(context, run, reporters, lists.inFlight)
@@ -127,23 +131,25 @@ function goesByHalves({ facts: { rollout } }: RolloutContext, good: readonly Rep
 }
 
 function stateOf(context: RolloutContext, run: Run, reporter: Reporter): ReporterState {
-  if (reporter.live.result === 'fail') return 'failed'
+  if (reporter.result.kind === 'failed') return 'failed'
   const liveness = livenessOf(context, run, reporter)
   // The release may be why a node vanished, so not even its earlier success counts.
   if (hasSucceeded(reporter) && liveness !== 'vanished') return 'good'
   if (isGone(liveness) || run.departed?.includes(reporter.hex) === true) return 'gone'
-  const mark = markOf(reporter.live)
+
   const awaited = (state: ReporterState): ReporterState =>
     liveness === 'unknown' && hasLeftCensus(context, run, reporter) ? 'gone' : state
   // A retry has no deadline: a node that could not roll back never starts it.
-  if (reporter.live.tries > 0) return awaited('retrying')
+  if (reporter.result.failures > 0) return awaited('retrying')
   if (isWithdrawn(reporter)) return 'withdrawn'
   // A node reports only once it has enough data, and skipping it would spread an unmeasured
   // release.
   if (requiresData(context)) return awaited('inFlight')
   // A regression is confirmed by two attempts, and each may be extended.
   const extraMs =
-    mark === undefined ? 0 : 2 * analysisSettings(context.facts.rollout.policy).extendedMs
+    reporter.result.age === reportSeq.enrolment
+      ? 0
+      : 2 * analysisSettings(context.facts.rollout.policy).extendedMs
   const allowedMs =
     reportDueMs(context, checkpoint.success) * (run.small.hasDoubledDeadlines ? 2 : 1) + extraMs
   return context.wakeup.reached(reporter.receivedMs + allowedMs) ? 'silent' : awaited('inFlight')
@@ -269,17 +275,16 @@ export function finalReportsAwaited(
   const good = progress.good.filter(({ hex }) => presence.get(hex)?.state !== 'left')
   const lastMs = Math.max(...good.map(({ receivedMs }) => receivedMs))
   const awaited = good.filter(
-    ({ receivedMs, live }) => receivedMs === lastMs && live.seq < reportSeq.closing
+    ({ receivedMs, result }) => receivedMs === lastMs && result.age < reportSeq.closing
   )
-  if (awaited.length === 0 || good.every(({ live }) => live.seq < reportSeq.closing)) return awaited
+  if (awaited.length === 0 || good.every(({ result }) => result.age < reportSeq.closing))
+    return awaited
   return context.wakeup.reached(lastMs + reportDueMs(context, checkpoint.closing)) ? [] : awaited
 }
 
-/** Success is an `ok` at the success checkpoint or later. Checkpoint `first` announces a retry or a withdrawal. */
-export function hasSucceeded({ live, conflict }: Reporter): boolean {
-  return (
-    !conflict && live.result === 'ok' && live.seq >= reportSeq.success && markOf(live) !== 'held'
-  )
+/** Whether the node has passed, at the success checkpoint or later. */
+export function hasSucceeded(node: Reporter): boolean {
+  return hasPassed(node) && node.result.age >= reportSeq.success
 }
 
 /**

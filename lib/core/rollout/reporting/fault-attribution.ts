@@ -136,6 +136,8 @@ export function reportedTries(
   const isFirst =
     upgrade.cause === 'migration' &&
     runsReleaseCommand(context.facts.rollout.policy) &&
-    !canariesOf(context).some(({ live }) => live.result === 'ok' && live.seq >= reportSeq.success)
+    !canariesOf(context).some(
+      ({ result }) => result.kind !== 'failed' && result.age >= reportSeq.success
+    )
   return Math.max(isFirst || hasRetried ? 2 : 1, upgrade.tries)
 }

@@ -1,7 +1,6 @@
 /** The reports of a member that has started a release outside the order, as after `apply --now`. */
 import { equal, toHex } from '../../base/bytes.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
-import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { vouches } from '../outcome/proof.ts'
 import { runningNode } from '../progress/broken-members.ts'
 import {
@@ -19,6 +18,7 @@ import { isCensusOver, isOffline } from '../state/liveness.ts'
 import type { Run } from '../state/memory.ts'
 import { draftOutcome, enrol, type EvidenceUpdate } from './own-evidence.ts'
 import { hasFailedOutOfTurn } from './withdrawal.ts'
+import { encodeResult, withdrawal } from '../../evidence/reports/result.ts'
 
 /**
  * The member's result counts if the release has passed nowhere, and no other is left to take a turn.
@@ -95,7 +95,7 @@ export function withdrawOutOfTurn(
   const own = canaryEnrolment(enrolled.run)
   if (own?.isReporter !== true) return null
   return {
-    run: { ...run, enrolments: [{ ...own, seq: withdrawal.seq, isFinished: true }] },
-    evidence: [...enrolled.evidence, draftOutcome(context, own, withdrawal)]
+    run: { ...run, enrolments: [{ ...own, seq: withdrawal.age, isFinished: true }] },
+    evidence: [...enrolled.evidence, draftOutcome(context, own, encodeResult(withdrawal))]
   }
 }

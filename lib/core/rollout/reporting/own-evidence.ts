@@ -3,10 +3,8 @@ import { toHex } from '../../base/bytes.ts'
 import { armOf, populationOf, type Arm } from '../../evidence/stage-plan.ts'
 import { reporterRank } from '../../evidence/draws.ts'
 import { stageLag } from '../../evidence/rollouts.ts'
-import { causeOfMark, type AnalysisMark } from '../../evidence/reports/analysis-mark.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
-import type { Cause, EvidenceBody, EvidenceDraft, Outcome } from '../../records/evidence/types.ts'
-import { withdrawal } from '../../evidence/reports/reporter.ts'
+import type { Cause, EvidenceBody, EvidenceDraft } from '../../records/evidence/types.ts'
 import {
   analysisOutcome,
   hasResourceHold,
@@ -24,7 +22,7 @@ import {
 } from '../progress/context.ts'
 import { runsNewerRelease } from '../outcome/release-queue.ts'
 import type { OwnUpgrade } from '../state/input.ts'
-import { isUnderWay, type OwnEnrolment, type Run } from '../state/memory.ts'
+import { isUnderWay, type OwnEnrolment, type Run, type AnalysisMark } from '../state/memory.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import { idleObservationMs, precedentOf } from '../progress/pace.ts'
 import { isResourceHoldOverridden } from '../progress/resource-hold.ts'
@@ -41,6 +39,12 @@ import { hasYieldedTurn, mayBeDamaged, mustWithdraw } from './withdrawal.ts'
 import { checkpoints, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
 import type { CanaryVerdict } from '../../cutover/guard/group-harm.ts'
+import {
+  encodeResult,
+  withdrawal,
+  type Result,
+  type EncodedResult
+} from '../../evidence/reports/result.ts'
 
 /** Evidence to publish, and the updated run that prevents publishing it twice. */
 export interface EvidenceUpdate {
@@ -204,11 +208,12 @@ function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): Outc
   const place = { stage, arm, stratum, rank, reservesActive: true }
   if (!input.pool.lacksReport(facts.hex, place)) return null
   const evidence = [draftEnrolment(context, enrolled)]
-  const result = failed === undefined ? 'ok' : 'fail'
-  const okCause = causeOfMark(enrolled.mark, isAbstaining(context))
-  const { cause, tries } = failed ?? { cause: okCause, tries: 0 }
+  const result: Result =
+    failed === undefined
+      ? markedResult(context, enrolled, 0)
+      : { kind: 'failed', age: seq, failures: failed.tries, finding: failed.cause }
   if (seq > reportSeq.enrolment)
-    evidence.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
+    evidence.push(draftOutcome(context, enrolled, encodeResult(result)))
   return { enrolment: { ...enrolled, isReporter: true }, evidence }
 }
 
@@ -237,8 +242,8 @@ function canaryOutcome(
       return outcomeSince(context, enrolled, context.input.nowMs)
     if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter) return null
     if (mayBeDamaged(context) || (!mustWithdraw(context) && !hasYieldedTurn(context))) return null
-    const evidence = [draftOutcome(context, enrolled, withdrawal)]
-    return { enrolment: { ...enrolled, seq: withdrawal.seq }, evidence }
+    const evidence = [draftOutcome(context, enrolled, encodeResult(withdrawal))]
+    return { enrolment: { ...enrolled, seq: withdrawal.age }, evidence }
   }
   const isOwn = upgrade.resume === run.resume
   if (upgrade.state === 'failed') {
@@ -278,7 +283,7 @@ function failedUpgradeOutcome(
   const ownKey = toHex(input.self.nodeKey)
   // Baseline nodes run the old version, so their failures confirm nothing.
   const others = canariesOf(context).reduce(
-    (sum, { hex, live }) => (hex === ownKey ? sum : sum + live.tries),
+    (sum, { hex, result }) => (hex === ownKey ? sum : sum + result.failures),
     0
   )
   const memory = { failedMs: input.nowMs, failedTries: tries }
@@ -286,10 +291,13 @@ function failedUpgradeOutcome(
   const isFirst =
     tries === 1 && mayGoOn && enrolled.seq === reportSeq.enrolment && allowsRetry(context, run)
   if (isFirst) {
-    // An `ok` at the first checkpoint is not a success. It means "one attempt failed, still alive".
-    const evidence = [
-      draftOutcome(context, enrolled, { seq: reportSeq.first, result: 'ok', cause, tries })
-    ]
+    const retry: Result = {
+      kind: 'retrying',
+      age: reportSeq.first,
+      failures: tries,
+      finding: cause
+    }
+    const evidence = [draftOutcome(context, enrolled, encodeResult(retry))]
     return { enrolment: { ...enrolled, seq: reportSeq.first }, evidence, run: memory }
   }
   const age = input.nowMs - upgrade.startedMs
@@ -381,13 +389,21 @@ function recordSuccess(
   { seq, mark }: SuccessReport,
   tries: number
 ): OutcomeUpdate {
-  const current = { ...enrolled, ...captureMetrics(context, enrolled, seq) }
-  const cause = causeOfMark(mark, enrolled.arm === 'canary' && isAbstaining(context))
-  const outcome = { seq, result: 'ok', cause, tries } as const
-  return {
-    enrolment: { ...current, seq, mark, isFinished: seq >= reportSeq.last },
-    evidence: [draftOutcome(context, current, outcome)]
-  }
+  const metrics = captureMetrics(context, enrolled, seq)
+  const next = { ...enrolled, ...metrics, seq, mark, isFinished: seq >= reportSeq.last }
+  const outcome = encodeResult(markedResult(context, next, tries))
+  return { enrolment: next, evidence: [draftOutcome(context, next, outcome)] }
+}
+
+function markedResult(
+  context: RolloutContext,
+  { arm, seq: age, mark }: OwnEnrolment,
+  failures: number
+): Result {
+  if (mark === 'held') return { kind: 'doubt', age, failures }
+  if (mark === 'analysing') return { kind: 'trying', age, failures }
+  const abstains = arm === 'canary' && isAbstaining(context)
+  return { kind: 'passed', age, failures, finding: mark ?? (abstains ? 'abstained' : 'healthy') }
 }
 
 /** A failure is a node's final outcome in a stage. */
@@ -396,7 +412,8 @@ function recordFailure(
   enrolled: OwnEnrolment,
   { seq, cause, tries }: { readonly seq: number; readonly cause: Cause; readonly tries: number }
 ): OutcomeUpdate {
-  const evidence = [draftOutcome(context, enrolled, { seq, result: 'fail', cause, tries })]
+  const failure: Result = { kind: 'failed', age: seq, failures: tries, finding: cause }
+  const evidence = [draftOutcome(context, enrolled, encodeResult(failure))]
   const unpublished = enrolled.reserve === true ? { failed: { cause, tries } } : {}
   return { enrolment: { ...enrolled, seq, isFinished: true, ...unpublished }, evidence }
 }
@@ -408,12 +425,7 @@ function checkpointsPassed(context: RolloutContext, ageMs: number): number {
 export function draftOutcome(
   context: RolloutContext,
   enrolled: Pick<OwnEnrolment, 'arm' | 'stage' | 'stratum' | 'dataMask' | 'metrics'>,
-  {
-    seq,
-    result,
-    cause,
-    tries
-  }: Pick<Outcome, 'result' | 'cause' | 'tries'> & { readonly seq: number }
+  { seq, result, cause, tries }: EncodedResult
 ): EvidenceDraft {
   const { arm, stage, stratum, dataMask = 0, metrics = [] } = enrolled
   const outcome = { arm, stratum, dataMask, result, cause, tries, metrics }

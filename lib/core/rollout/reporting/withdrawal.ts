@@ -1,9 +1,8 @@
 /** Decides when a node tells the fleet that it will not run a release, so that nobody waits for it. */
 import { equal } from '../../base/bytes.ts'
-import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { hasPassed, type Reporter } from '../../evidence/reports/reporter.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
 import { isTooNew } from '../eligibility/min-age.ts'
-import { hasPassed } from '../outcome/proof.ts'
 import { canariesOf, type RolloutContext } from '../progress/context.ts'
 import { firstPlaceBlock } from '../progress/first-place.ts'
 import { hasWithdrawn } from '../progress/own-attempt.ts'

@@ -73,11 +73,11 @@ export function yieldsTo(
     return hasFailedShadow || (!run.suspension && isShadowOverdue(context, run))
   if (!isActive(run)) return false
   const canaries = canariesOf(context)
-  const failures = canaries.filter(({ live }) => live.tries > 0)
+  const failures = canaries.filter(({ result }) => result.failures > 0)
   // Peers may have moved on before a retry succeeded.
   const hasBegun = queued.some(({ hex }) => input.pool.aggregate(hex).n > 0)
   const hasFailed = failures.some(
-    ({ live }) => hasBegun || live.result === 'fail' || live.seq < reportSeq.success
+    ({ result }) => hasBegun || result.kind === 'failed' || result.age < reportSeq.success
   )
   if ((hasFailed && isFailureRare) || (hasFailedShadow && run.staged.solo)) return true
   if (canaries.length > 0 && canaries.every(isWithdrawn)) return true
@@ -117,7 +117,7 @@ function followsPeerAhead(
   if (!queued.some((next) => followersOf(input, next).some(isAhead))) return false
   // By the signed date, because a node that has restarted received the enrolment much later.
   const isOverdue = (canary: Reporter): boolean =>
-    canary.live.seq === reportSeq.enrolment &&
+    canary.result.age === reportSeq.enrolment &&
     reportedMs(canary, trustState.network) + reportDueMs(context, checkpoint.success) < nowMs
   const canaries = canariesOf(context)
   return run.phase === 'hold' || canaries.length === 0 || canaries.some(isOverdue)

@@ -14,13 +14,13 @@ import {
   runningNode
 } from '../progress/broken-members.ts'
 import { badReleasesBefore, helpsNodesOf } from '../progress/broken-nodes.ts'
-import { hasAbstained } from '../../evidence/reports/analysis-mark.ts'
 import { keepsTurn } from '../progress/own-attempt.ts'
 import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
 import type { RolloutContext, RolloutPosition } from '../progress/context.ts'
 import { channelMembers } from '../state/channel-members.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { brokenShare, canariesMax, hasBaked, isTurnOverdue, soloProgress } from './solo-canary.ts'
+import { hasAbstained } from '../../evidence/reports/reporter.ts'
 
 /** A release that `fixes` another has signed stages for the broken nodes. */
 function appliesTo({ facts }: RolloutContext): boolean {

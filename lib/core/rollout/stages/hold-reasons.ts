@@ -6,7 +6,7 @@ import { isSafeByMeasurement, mayEndBakeEarly } from '../progress/pace.ts'
 import { soloStall } from './solo-canary.ts'
 import { armsAt, stageAt, type RolloutContext, canariesOf } from '../progress/context.ts'
 import type { Aggregate } from '../../evidence/reports/aggregator.ts'
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { type Reporter } from '../../evidence/reports/reporter.ts'
 import { stageCounts, withdrawnNodes } from '../progress/presence.ts'
 import { hasMajority, isOffline } from '../state/liveness.ts'
 import { lostCanaries } from './lost-canaries.ts'
@@ -101,7 +101,9 @@ export function awaitsOlderNode(context: RolloutContext, run: Run): boolean {
 }
 
 function hasPassed(node: Reporter): boolean {
-  return node.live.result === 'ok' && node.live.tries === 0 && !isWithdrawn(node)
+  return (
+    (node.result.kind === 'passed' || node.result.kind === 'doubt') && node.result.failures === 0
+  )
 }
 
 /** The share of the fleet exposed by the next stage, or by completing the last one, in ppm. */

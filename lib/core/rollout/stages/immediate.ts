@@ -43,6 +43,7 @@ export function hasImmediateSucceeded(context: RolloutContext, run: Run): boolea
 
 function presentCanaries(context: RolloutContext, run: Run): ReturnType<typeof canariesOf> {
   return canariesOf(context).filter(
-    (node) => !isWithdrawn(node) && (node.live.tries > 0 || !isGone(livenessOf(context, run, node)))
+    (node) =>
+      !isWithdrawn(node) && (node.result.failures > 0 || !isGone(livenessOf(context, run, node)))
   )
 }

@@ -3,7 +3,6 @@ import type { Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../state/memory.ts'
 import { type RolloutContext, canariesOf } from '../progress/context.ts'
 import { livenessOf } from '../state/liveness.ts'
-import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { hasSucceeded } from '../progress/small-plan-progress.ts'
 
 /**
@@ -33,5 +32,5 @@ export function hasRepeatedSilence(context: RolloutContext, run: Run): boolean {
 
 /** In a stage, a measured pass can precede the checkpoint that counts as success. */
 function hasPassed(node: Reporter): boolean {
-  return hasSucceeded(node) || markOf(node.live) === 'measured'
+  return hasSucceeded(node) || node.result.finding === 'measured'
 }

@@ -1,8 +1,6 @@
 /** Keeps an unproven release on one node of a small plan if its first canary goes away and returns. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { MINUTE } from '../../base/units.ts'
-import { markOf } from '../../evidence/reports/analysis-mark.ts'
-import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { isInformed, type RolloutContext } from '../progress/context.ts'
 import { canaryEnrolment, hasTried } from '../progress/own-attempt.ts'
@@ -45,7 +43,8 @@ function hasOtherCanary(context: RolloutContext, run: Run): boolean {
     hex !== ownKey && facts.hex.startsWith(input.pool.presence.get(hex)?.running ?? '-')
   const isUntried = !hasTried(context, run)
   // Both began on the strength of that pass, and the old version may no longer work.
-  if (!isUntried && inFlight.some(doubtsItsPass)) return false
+  if (!isUntried && inFlight.some(({ result }) => result.kind === 'doubt' && result.hadPassed))
+    return false
   const wasAway =
     (running === null || !equal(running, facts.id)) &&
     run.enrolments.some(({ arm, enrolMs }) => arm === 'canary' && enrolMs < bootedMs) &&
@@ -58,11 +57,6 @@ function hasOtherCanary(context: RolloutContext, run: Run): boolean {
     good.length > 0 ? isPassedOver && isRetryAhead : isRetryAhead || inFlight.some(isAhead)
   if (!mustWait) return false
   return !isOpenWaitOver(context, run)
-}
-
-/** A hold takes the next number, and only a success comes before one this high. */
-function doubtsItsPass({ live }: Reporter): boolean {
-  return markOf(live) === 'held' && live.seq > reportSeq.success
 }
 
 /**

@@ -55,7 +55,9 @@ export function hasFailedShadows(context: RolloutContext): boolean {
   const results = input.pool.shadows(facts.hex)
   if (results.failed === 0 || results.ok > 0) return isFailed(context, results)
   const canaries = canariesOf(context)
-  const failed = canaries.some(hasSucceeded) ? [] : canaries.filter(({ live }) => live.tries > 0)
+  const failed = canaries.some(hasSucceeded)
+    ? []
+    : canaries.filter(({ result }) => result.failures > 0)
   return isFailed(context, { ...results, failed: results.failed + failed.length })
 }
 

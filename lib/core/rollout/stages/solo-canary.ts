@@ -7,8 +7,7 @@ import { channelMembers } from '../state/channel-members.ts'
 import { mayHaveMembers } from '../progress/may-have-members.ts'
 import { equal } from '../../base/bytes.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
-import { hasAbstained, markOf } from '../../evidence/reports/analysis-mark.ts'
-import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { hasAbstained, type Reporter } from '../../evidence/reports/reporter.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
 import { withStaged, type Run } from '../state/memory.ts'
@@ -106,7 +105,7 @@ export function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run)
       )
       continue
     }
-    const hasFailed = reporter.live.result === 'fail'
+    const hasFailed = reporter.result.kind === 'failed'
     // Another node replaces it at once. Repeated silence halts the rollout.
     if (!hasFailed && isGone(livenessOf({ input, facts, wakeup }, run, reporter))) continue
     const untilMs = reporter.receivedMs + bakeMs + (hasFailed ? 0 : graceMs)
@@ -145,11 +144,9 @@ function hasSoloPassed(context: RolloutContext, run: Run): boolean {
 }
 
 /** Whether a canary has a measured pass, or has reached the success checkpoint. */
-export function hasBaked({ live }: Reporter): boolean {
-  const mark = markOf(live)
+export function hasBaked({ result }: Reporter): boolean {
   return (
-    mark === 'measured' ||
-    (live.result === 'ok' && live.seq >= reportSeq.success && mark !== 'held')
+    result.kind === 'passed' && (result.finding === 'measured' || result.age >= reportSeq.success)
   )
 }
 
@@ -246,5 +243,7 @@ function isOwnTimeSlot({ input, facts, wakeup }: RolloutContext, run: Run): bool
 /** Whether the release command failed on the node that went first, which halts under every plan. */
 export function hasFirstCommandFailed({ input, facts }: RolloutContext, run: Run): boolean {
   if (!run.staged.solo || !runsReleaseCommand(facts.rollout.policy)) return false
-  return input.pool.reporters(facts.hex).some(({ arm, live }) => arm === 'canary' && live.tries > 1)
+  return input.pool
+    .reporters(facts.hex)
+    .some(({ arm, result }) => arm === 'canary' && result.failures > 1)
 }

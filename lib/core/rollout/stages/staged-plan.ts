@@ -409,7 +409,7 @@ function hasFailedEverywhere(context: RolloutContext, run: Run): boolean {
 function failedAttempts(context: RolloutContext, isCounted: (stage: number) => boolean): number {
   return canariesOf(context)
     .filter(({ stage }) => isCounted(stage))
-    .reduce((sum, { live }) => sum + live.tries, 0)
+    .reduce((sum, { result }) => sum + result.failures, 0)
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 import { equal } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { type Reporter } from '../../evidence/reports/reporter.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import { checkEndorsement } from '../approval/endorsement.ts'
 import { checkVotes, isVotedDown } from '../approval/vote-result.ts'
@@ -136,7 +136,7 @@ function smallPlanStall(context: RolloutContext, run: Run): Wait | null {
 
 /** A node that withdrew may have upgraded long after its enrolment. */
 function isAgedFromEnrolment(node: Reporter): boolean {
-  return !node.reports.some((live) => isWithdrawn({ ...node, live }))
+  return !node.reports.some(({ result }) => result.kind === 'withdrawn')
 }
 
 /** Every node has had its attempt, and none succeeded. A held node may still make one. */

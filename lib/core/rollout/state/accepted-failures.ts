@@ -44,7 +44,7 @@ export function isWaived(input: MembersInput, facts: ReleaseFacts, node: Reporte
 export function failedCanaries({ pool }: MembersInput, { hex }: ReleaseFacts): readonly Reporter[] {
   return pool
     .reporters(hex)
-    .filter((node) => (node.arm === 'canary' && node.live.result === 'fail') || isRetrying(node))
+    .filter((node) => (node.arm === 'canary' && node.result.kind === 'failed') || isRetrying(node))
 }
 
 export function unacceptedFailures(input: MembersInput, facts: ReleaseFacts): readonly Reporter[] {

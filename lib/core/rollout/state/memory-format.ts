@@ -1,9 +1,10 @@
 /** The on-disk JSON format of `RolloutMemory`. */
-import { analysisMarks } from '../../evidence/reports/analysis-mark.ts'
 import type { Metric } from '../../records/evidence/types.ts'
 import * as json from '../../records/json-format.ts'
 import type { OwnUpgrade } from './input.ts'
 import {
+  analysisMarks,
+  phases,
   type CensusMemory,
   type EraSignalMemory,
   type FollowerDelay,
@@ -12,8 +13,7 @@ import {
   type Run,
   type SmallPlanState,
   type StagedPlanState,
-  type Suspension,
-  phases
+  type Suspension
 } from './memory.ts'
 
 export const causeFormat = json.oneOf(

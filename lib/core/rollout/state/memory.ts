@@ -1,5 +1,5 @@
 /** The rollout state that a node persists between decisions. */
-import type { AnalysisMark } from '../../evidence/reports/analysis-mark.ts'
+import type { Result } from '../../evidence/reports/result.ts'
 import type { Arm } from '../../evidence/stage-plan.ts'
 import type { Cause, Metric } from '../../records/evidence/types.ts'
 
@@ -28,6 +28,16 @@ export const phases = [
   'completed',
   'ended'
 ] as const
+
+/** The stored names of a measured pass, a doubt, and a result that takes longer. */
+export const analysisMarks = ['measured', 'held', 'analysing'] as const
+export type AnalysisMark = (typeof analysisMarks)[number]
+
+export function markOf({ kind, finding, age }: Result): AnalysisMark | undefined {
+  if (kind === 'doubt') return 'held'
+  if (kind === 'trying' && age > 0) return 'analysing'
+  return finding === 'measured' ? finding : undefined
+}
 
 /** One enrolment of this node, published or not. */
 export interface OwnEnrolment {

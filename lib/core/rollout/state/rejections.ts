@@ -5,8 +5,8 @@ import { namedNodes } from './node-names.ts'
 import type { Wait } from './wait.ts'
 
 /** Such a report names no symptom. An operator's rollback that gets stuck is reported in this way. */
-export function isRejection({ live }: Reporter): boolean {
-  return live.result === 'fail' && live.cause === 'taken-back'
+export function isRejection({ result }: Reporter): boolean {
+  return result.kind === 'failed' && result.finding === 'taken-back'
 }
 
 export function failureWait(input: DecideInput, nodes: readonly Reporter[]): Wait {

@@ -5,7 +5,6 @@ import { planRules } from '../../../../lib/core/evidence/modes.ts'
 import { hasVerify } from '../../../../lib/core/records/authority/pace-extension.ts'
 import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
-import { causeOfMark } from '../../../../lib/core/evidence/reports/analysis-mark.ts'
 import { wasSkippedForNewer } from '../../../../lib/publisher/release/queue.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
@@ -77,7 +76,7 @@ test('a build gives way to a newer one, but not to a rollback or to its fix', sl
   const givesWayAfter = (...reports: readonly object[]): boolean => {
     const nodes = reports.map((report) => ({
       arm: 'canary',
-      live: { result: 'ok', seq: 1, tries: 0, cause: 'none', ...report }
+      result: { kind: 'passed', age: 1, failures: 0, finding: 'healthy', ...report }
     }))
     const own = {
       aggregate: () => ({ n: nodes.length, done: 0, failed: 0, held: 0 }),
@@ -91,13 +90,13 @@ test('a build gives way to a newer one, but not to a rollback or to its fix', sl
     })
     return wasSkippedForNewer({ ...third.fleet, pool }, second.known)
   }
-  const measured = { cause: causeOfMark('measured') }
+  const measured = { finding: 'measured' }
   t.ok(givesWayAfter(measured, measured), 'it has passed wherever it ran')
   for (const other of [
     {},
-    { result: 'fail' },
-    { tries: 1 },
-    { seq: 2, cause: causeOfMark('analysing') }
+    { kind: 'failed' },
+    { kind: 'retrying', failures: 1 },
+    { kind: 'trying', age: 2 }
   ])
     t.absent(givesWayAfter(measured, other), JSON.stringify(other))
   const fix = await publish('4', '--fixes', '3')

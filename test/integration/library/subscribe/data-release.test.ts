@@ -79,7 +79,7 @@ test('the updater reports data that fails, and keeps the old', socketTimeout, as
   updater.on('error', ({ error }) => errors.push(error.message))
   const fields = { policy: longBakePolicy, supersedes: first.id }
   const bad = await publisher.release(2, site('two', 'process.exit(3)'), fields)
-  while (!publisher.reports(bad.id).some(({ result }) => result === 'fail')) {
+  while (!publisher.reports(bad.id).some(({ kind }) => kind === 'failed')) {
     await sleep(50)
   }
   t.is(errors[0], 'release "1.0.2": the validation command exited with code 3')

@@ -35,5 +35,5 @@ test('the updater keeps its version, and does not fail the image', socketTimeout
   })
   t.ok(/container image/.test((await failed).message))
   t.alike([updater.next, readdirSync(`${options.folder}/current/`)], [null, ['ota.json', 'page']])
-  t.absent(publisher.reports(id).some(({ result }) => result === 'fail'))
+  t.absent(publisher.reports(id).some(({ kind }) => kind === 'failed'))
 })

@@ -34,10 +34,10 @@ test("a member's failure report reaches the fleet", socketTimeout, async (t) => 
   t.ok(progress.bytes > 0 && progress.bytes <= progress.bytesNeeded)
   subscription.running(second.name)
   subscription.failed(second.name, 'crash')
-  await publisher.waitForReport(second.id, ({ result, tries }) => result === 'ok' && tries === 1)
+  await publisher.waitForReport(second.id, ({ kind }) => kind === 'retrying')
   t.pass('when one node decides, the first failure is reported as a retry')
   subscription.failed(second.name, 'crash')
-  await publisher.waitForReport(second.id, ({ result }) => result === 'fail')
+  await publisher.waitForReport(second.id, ({ kind }) => kind === 'failed')
   t.pass('the second one counts')
 })
 

@@ -42,13 +42,16 @@ test('an unconfirmed update is rolled back and reported once', socketTimeout, as
   await other.close()
   t.is(await runApp(t, options), '1.0.1', 'a late confirmation changes nothing')
   await restarted.check()
-  await publisher.waitForReport(second.id, ({ tries }) => tries === 1)
+  await publisher.waitForReport(second.id, ({ failures }) => failures === 1)
 
   const retry = await startApp(t, options)
   t.is(retry.current.label, '1.0.2', 'the plan grants one retry')
   await retry.close()
   t.is(await runApp(t, options), '1.0.1')
-  await publisher.waitForReport(second.id, ({ result, tries }) => result === 'fail' && tries === 2)
+  await publisher.waitForReport(
+    second.id,
+    ({ kind, failures }) => kind === 'failed' && failures === 2
+  )
   t.alike(readdirSync(join(options.folder, 'versions')), [first.name])
 })
 

@@ -156,7 +156,7 @@ export class OnlineFleet {
 
   /** The most tries that a member has reported as failed. */
   failedTries({ id }: Version): number {
-    return Math.max(0, ...this.hub.pool.reporters(toHex(id)).map(({ live }) => live.tries))
+    return Math.max(0, ...this.hub.pool.reporters(toHex(id)).map(({ result }) => result.failures))
   }
 
   /** Stops early once `isDone` holds, and returns whether it does. */

@@ -13,7 +13,7 @@ function controlReports(preset: Preset, forMs: number) {
   const numbers = fleet.pool
     .reporters(hex)
     .filter(({ arm, stage }) => arm === 'baseline' && stage === 1)
-    .flatMap(({ reports }) => reports.map(({ seq }) => seq))
+    .flatMap(({ reports }) => reports.map(({ result }) => result.age))
   const silent = fleet.pool.aggregate(hex).silence(fleet.nowMs).baseline
   return { numbers: [...new Set(numbers)].toSorted((a, b) => a - b), silent }
 }

@@ -224,7 +224,7 @@ test('a paced queue completes although its last node has failed', (t) => {
         .map((one, index) =>
           index > 0
             ? one
-            : { ...one, live: { ...one.live, result: 'fail', cause: 'health', tries: 1 } }
+            : { ...one, result: { ...one.result, kind: 'failed', finding: 'health', failures: 1 } }
         )
     fleet.until('completed')
     const [node] = fleet.nodes

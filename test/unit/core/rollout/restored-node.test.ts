@@ -71,7 +71,7 @@ test('a canary that lost its journal does not contradict its enrolment', (t) => 
   fleet.wake()
   fleet.run(10 * MINUTE)
   const own = fleet.pool.reporters(toHex(second)).find(({ hex }) => hex === node.hex)!
-  t.alike([own.conflict, own.live.dataMask, own.live.seq > 0], [false, 1, true])
+  t.alike([own.conflict, own.live.dataMask, own.result.age > 0], [false, 1, true])
 })
 
 // It has lost its journal and installed the release as its first, so it knows of no upgrade.

@@ -71,7 +71,7 @@ test('a control enrols in its journal before it restarts, and keeps its version'
   const after = await harness.node.status()
   t.alike([after.state, after.attempts.length, after.quarantine.length], ['waiting', 1, 0])
   const [report] = harness.pool.reporters(toHex(idOfStatement(second)))
-  t.alike([report?.arm, report?.live.result, report?.live.seq], ['baseline', 'ok', 3])
+  t.alike([report?.arm, report?.result.kind, report?.result.age], ['baseline', 'passed', 3])
   t.alike(harness.failures, [])
 })
 
@@ -97,7 +97,7 @@ test('a daemon crash at any edge of a restart leaves the app unchanged', async (
     t.is([a, b].filter((slot) => slot !== null).length, 1, 'one process')
     t.alike(after.failures, [])
     const [report] = after.pool.reporters(toHex(idOfStatement(second)))
-    t.is(report?.live.result ?? 'ok', 'ok')
+    t.is(report?.result.kind ?? 'passed', 'passed')
   }
 })
 
@@ -122,8 +122,8 @@ test('a crash loop after the trial is rolled back, and reported as a failure', a
   await harness.run(30 * MINUTE)
   t.is(harness.node.runs(), nameOf(next))
   t.is((await harness.node.status()).state, 'idle', 'its trial is over')
-  const report = () => harness.pool.reporters(toHex(idOfStatement(next)))[0]?.live
-  t.is(report()?.result, 'ok')
+  const report = () => harness.pool.reporters(toHex(idOfStatement(next)))[0]?.result
+  t.is(report()?.kind, 'passed')
   const slot = harness.deployer.slots.a === null ? 'b' : 'a'
   harness.deployer.broken.add(nameOf(next))
   for (let i = 0; i < 3; i++) {
@@ -131,8 +131,8 @@ test('a crash loop after the trial is rolled back, and reported as a failure', a
     await harness.run(SECOND)
   }
   t.is(harness.node.runs(), nameOf(next), 'the previous version is tested first')
-  t.is(report()?.result, 'ok', 'an outage has not been ruled out yet')
+  t.is(report()?.kind, 'passed', 'an outage has not been ruled out yet')
   await harness.run(10 * SECOND)
   t.is(harness.node.runs(), nameOf(first))
-  t.alike([report()?.result, report()?.cause], ['fail', 'crash-loop'])
+  t.alike([report()?.kind, report()?.finding], ['failed', 'crash-loop'])
 })

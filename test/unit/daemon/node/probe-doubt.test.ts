@@ -1,13 +1,13 @@
 // A node whose probes reach another instance reports no success, and nobody waits for it.
 import test from 'brittle'
 import { HOUR, SECOND } from '../../../../lib/core/base/units.ts'
-import { withdrawal } from '../../../../lib/core/evidence/reports/reporter.ts'
 import { partsFault, withOtherCopyFirst } from '../../../../lib/core/problems/machine-problems.ts'
 import type { Subject } from '../../../../lib/core/problems/remedies.ts'
 import type { Problem } from '../../../../lib/core/problems/types.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { withProbeDoubt } from '../../../../lib/daemon/node/probe-doubt.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
+import { decodeResult } from '../../../../lib/core/evidence/reports/result.ts'
 
 const unprobed = withProbeDoubt(null, [{ part: 'probe', number: 5001, code: 'EADDRINUSE' }])
 
@@ -28,7 +28,7 @@ function play(nodes: number, doubtful: number, { open = false, plan = 'small', b
       node === doubtful &&
       body.tag === 'outcome' &&
       body.outcome.result === 'ok' &&
-      !(seq === withdrawal.seq && body.outcome.cause === withdrawal.cause)
+      decodeResult({ ...body.outcome, seq }).kind !== 'withdrawn'
   )
   return { successes: successes.length, running: fleet.running(release) }
 }

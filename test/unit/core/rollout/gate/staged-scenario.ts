@@ -17,6 +17,7 @@ import { newRun, type RolloutContext } from '../../../../../lib/core/rollout/pro
 import { NextWakeup } from '../../../../../lib/core/rollout/state/wakeup.ts'
 import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
 import { simEpochMs, createSimNetwork } from '../../../../../lib/publisher/sim/network.ts'
+import { enrolment, type Result } from '../../../../../lib/core/evidence/reports/result.ts'
 
 /** Counts of one stage: canaries, controls, canaries failed, controls failed, canaries done. */
 export type Counts = readonly [number, number, number, number, number]
@@ -249,29 +250,24 @@ function fakeReporters({
     reports: [],
     conflict: false
   }
-  const live = {
-    idHex: '',
-    chars: '',
-    seq: soloOk === true ? 2 : 0,
-    dataMask: 0,
-    result: soloOk === true ? ('ok' as const) : ('none' as const),
-    cause: 'none' as const,
-    tries,
-    metrics: []
+  const pass = { kind: 'passed', finding: 'healthy', age: 2, failures: 0 } as const
+  const reporting = (found: Result, failures: number) => {
+    const result = { ...found, failures }
+    return { ...base, result, live: { idHex: '', chars: '', dataMask: 0, result, metrics: [] } }
   }
-  const control = { ...base, arm: 'baseline' as const, live: { ...live, tries: controlTries } }
+  const own = soloOk === true ? pass : enrolment
+  const control = { ...reporting(own, controlTries), arm: 'baseline' as const }
   // As in a real pool, a stage that counts successes has their reporters.
   const passed = Object.entries(stages)
     .filter(([, [, , failed, , done]]) => done > failed)
     .map(([stage]) => ({
-      ...base,
+      ...reporting({ ...pass, age: 5 }, 0),
       hex: `b${stage}`,
-      stage: Number(stage),
-      live: { ...live, seq: 5, result: 'ok' as const, tries: 0 }
+      stage: Number(stage)
     }))
   return [
     ...passed,
-    ...(tries > 0 || soloOk === true ? [{ ...base, live }] : []),
+    ...(tries > 0 || soloOk === true ? [reporting(own, tries)] : []),
     ...(controlTries > 0 ? [control] : [])
   ]
 }
