@@ -17,7 +17,6 @@ import { fromZ32 } from '../../core/trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { userFileBytesMax } from '../../core/base/limits.ts'
 import { boxCostMax, boxMemoryMin } from '../../core/trust/secretbox.ts'
-import { detectEncoding, stripBom } from '../../core/base/user-text.ts'
 import { parseSize } from '../../core/base/quantities.ts'
 import { readDescriptor } from '../../host/system/read-descriptor.ts'
 
@@ -28,6 +27,7 @@ const WINDOWS_AGENT = String.raw`\\.\pipe\openssh-ssh-agent`
 /** As with sudo and ssh. */
 const TYPED_ATTEMPTS = 3
 const PASSPHRASE_BYTES_MAX = 4_096
+const BYTE_ORDER_MARK = [0xef, 0xbb, 0xbf]
 const LINE_ENDINGS = [0x0a, 0x0d]
 const PASSPHRASES_BYTES_MAX = 16_384
 
@@ -177,10 +177,10 @@ async function readPassphraseLines(fd: number, bytesMax: number): Promise<Bytes[
   const bytes = await readDescriptor(fd, bytesMax)
   const lines: Bytes[] = []
   try {
-    if (detectEncoding(bytes) !== 'utf-8') {
-      throw new OtaError('USAGE', `descriptor ${fd} has UTF-16`, { hint: 'save it as UTF-8' })
+    if (bytes.includes(0)) {
+      throw new OtaError('USAGE', `descriptor ${fd} is not UTF-8`, { hint: 'save it as UTF-8' })
     }
-    let start = bytes.byteLength - stripBom(bytes).byteLength
+    let start = BYTE_ORDER_MARK.every((byte, at) => bytes[at] === byte) ? BYTE_ORDER_MARK.length : 0
     for (let at = start; at <= bytes.byteLength; at++) {
       if (at < bytes.byteLength && !LINE_ENDINGS.includes(bytes[at] ?? 0)) continue
       lines.push(copy(bytes.subarray(start, at)))

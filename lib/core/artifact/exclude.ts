@@ -2,7 +2,7 @@ import ignore from 'ignore'
 import { alloc, fromText } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
-import { lookAlikeHint, formatParseError, decodeUserText } from '../base/user-text.ts'
+import { decodeUserText, lookAlikeHint, formatParseError } from '../base/user-text.ts'
 import { MIB } from '../base/units.ts'
 
 const ignoreFile = '.otaignore'

@@ -3,28 +3,26 @@ import { fromText, type Bytes } from '../base/bytes.ts'
 import { orNull } from '../base/errors.ts'
 import { otaJsonBytesMax } from '../base/limits.ts'
 import type { Disk, Stat } from '../base/ports.ts'
-import { detectEncoding } from '../base/user-text.ts'
+import { decodeSignedText } from '../base/user-text.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
 import {
-  blankComments,
   expandShortForm,
+  parseOtaJson,
   withoutEditorForms,
   withPublishedKeys
 } from '../records/ota-json/editor-forms.ts'
-import { parseJson } from '../records/ota-json/strict-json.ts'
 
 /** The full text of a file in the short form; null for any other file. */
 export function expandedOtaJson(bytes: Bytes): string | null {
-  return orNull(() => expandShortForm(parseJson(bytes, 'ota.json', blankComments)), 'BAD_TREE')
+  return orNull(() => expandShortForm(parseOtaJson(bytes)), 'BAD_TREE')
 }
 
 /** Returns `bytes` itself if there is nothing to change, or if the file is invalid. */
 export function plainOtaJson(bytes: Bytes): Bytes {
-  const text = new TextDecoder(detectEncoding(bytes)).decode(bytes)
-  const plain = expandedOtaJson(bytes) ?? withoutEditorForms(text)
   // Whoever decodes the file reports the error, with a position in the user's text.
   if (orNull(() => decodeOtaJson(bytes), 'BAD_TREE') === null) return bytes
-  const published = withPublishedKeys(plain)
+  const text = decodeSignedText(bytes)
+  const published = withPublishedKeys(expandedOtaJson(bytes) ?? withoutEditorForms(text))
   return published === text ? bytes : fromText(published)
 }
 

@@ -2,9 +2,8 @@
  * An app changes the `writable` folders of its release in place, so their signed content is kept
  * beside the release folder. Whatever needs the signed tree reads that copy instead.
  */
-import { compareText } from '../base/bytes.ts'
+import { compareText, toText } from '../base/bytes.ts'
 import type { Disk } from '../base/ports.ts'
-import { decodeLossy } from '../base/user-text.ts'
 import { isWithin } from '../records/build-recipe.ts'
 import * as json from '../records/json-format.ts'
 import { entriesByPath, type Manifest } from './manifest.ts'
@@ -31,7 +30,7 @@ export function checkWritable(manifest: Manifest, writable: readonly string[]): 
 /** The folders of an installed tree whose signed content has been copied. */
 export async function readWritable(disk: Disk, tree: string): Promise<readonly string[]> {
   const bytes = await disk.read(shippedPaths(tree).list)
-  return bytes === null ? [] : json.parseOr(writableList, decodeLossy(bytes), () => [])
+  return bytes === null ? [] : json.parseOr(writableList, toText(bytes), () => [])
 }
 
 /** A disk on which the installed `trees` have the shipped content in their writable folders. */

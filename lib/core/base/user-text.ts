@@ -1,4 +1,5 @@
-/** Decodes hand-written text files and diagnoses encoding and look-alike character mistakes. */
+/** Decodes and normalizes text that people write, and diagnoses look-alike characters. */
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js'
 import type { Bytes } from './bytes.ts'
 
 /** A syntax error with its location and a suggested fix. */
@@ -15,18 +16,30 @@ export function formatParseError({ line, column, reason }: ParseError): string {
   return `line ${line}${column === null ? '' : `, column ${column}`}: ${reason}`
 }
 
-/**
- * Decodes UTF-8 or UTF-16, with or without a byte order mark, and normalizes line endings. Other
- * encodings are an error, because guessing could change the content.
- */
-export function decodeUserText(bytes: Bytes): string | ParseError {
-  const text = decodeLossy(bytes)
-  return text.includes('\ufffd') ? notUtf8(text) : text
+/** Decodes as browsers do: UTF-8, unless a byte order mark says UTF-16. Lines then end with LF. */
+export function decodeText(bytes: Bytes): string {
+  return legacyHookDecode(bytes).replaceAll(/\r\n?/g, '\n')
 }
 
-/** Like `decodeUserText`, but invalid bytes become U+FFFD. */
-export function decodeLossy(bytes: Bytes): string {
-  return new TextDecoder(detectEncoding(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n')
+/** The text of a file whose every character matters, or the first line that could not be read. */
+export function decodeUserText(bytes: Bytes): string | ParseError {
+  const text = decodeText(bytes)
+  return notUtf8(text) ?? text
+}
+
+/**
+ * Decodes a JSON file of a release tree. Signed trees may have it in UTF-16, also without a byte
+ * order mark, and every node must read them alike. With `fatal`, invalid bytes throw a `TypeError`.
+ */
+export function decodeSignedText(bytes: Bytes, { fatal = false } = {}): string {
+  return new TextDecoder(encodingOf(bytes), { fatal }).decode(bytes)
+}
+
+/** JSON starts with an ASCII character or a byte order mark. */
+function encodingOf([first, second]: Bytes): string {
+  if (first === undefined || second === undefined) return 'utf-8'
+  if (second === 0 || (first === 0xff && second === 0xfe)) return 'utf-16le'
+  return first === 0 || (first === 0xfe && second === 0xff) ? 'utf-16be' : 'utf-8'
 }
 
 /** Converts a note or reason to the form that can be signed: NFC, with LF and without tabs. */
@@ -45,23 +58,13 @@ export function normalizeLine(text: string): string {
     .join(' ')
 }
 
-/** The error for the first line that contains a replacement character. */
-export function notUtf8(text: string): ParseError {
-  const line = text.slice(0, text.indexOf('\ufffd')).split('\n').length
+/** The error for the first line with a replacement character or a zero byte; null if there is none. */
+export function notUtf8(text: string): ParseError | null {
+  // oxlint-disable-next-line no-control-regex -- UTF-16 without a byte order mark has zero bytes
+  const offset = text.search(/[\ufffd\0]/)
+  if (offset === -1) return null
+  const line = text.slice(0, offset).split('\n').length
   return { line, column: null, reason: 'is not UTF-8', hint: 'save the file as UTF-8' }
-}
-
-/** Strips a UTF-8 byte order mark. */
-export function stripBom(bytes: Bytes): Bytes {
-  const [first, second, third] = bytes
-  return first === 0xef && second === 0xbb && third === 0xbf ? bytes.subarray(3) : bytes
-}
-
-/** Detects the encoding, assuming the text starts with ASCII or a byte order mark. */
-export function detectEncoding([first, second]: Bytes): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if (first === undefined || second === undefined) return 'utf-8'
-  if (second === 0 || (first === 0xff && second === 0xfe)) return 'utf-16le'
-  return first === 0 || (first === 0xfe && second === 0xff) ? 'utf-16be' : 'utf-8'
 }
 
 const quotes = /["'“”„‟«»″‘’‚‛′`´]/u

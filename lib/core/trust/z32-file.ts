@@ -2,7 +2,7 @@
 import { fromText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
-import { decodeLossy } from '../base/user-text.ts'
+import { decodeText } from '../base/user-text.ts'
 import { decodeInviteFile, type InviteFile } from '../records/signer-exchange.ts'
 import { tryDecodeZ32, toZ32 } from './z32.ts'
 import type { Join } from './join-string.ts'
@@ -20,7 +20,7 @@ export function fromLine(line: Bytes, fileName: string): Bytes {
   if (line.byteLength > LINE_BYTES_MAX) {
     throw new OtaError('OVER_LIMIT', `${name} is larger than ${LINE_BYTES_MAX} bytes`)
   }
-  const text = decodeLossy(line)
+  const text = decodeText(line)
   const bytes = tryDecodeZ32(text)
   if (bytes !== null) return bytes
   if (text.trim() === '') {

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { equal } from '../../core/base/bytes.ts'
 import type { Disk } from '../../core/base/ports.ts'
-import { decodeLossy } from '../../core/base/user-text.ts'
+import { decodeText } from '../../core/base/user-text.ts'
 import { decodeMembership, type Invite } from '../../core/records/authority/membership.ts'
 import { decodeInviteFile } from '../../core/records/signer-exchange.ts'
 import { isInviteOf, revokedSlotsOf } from '../../core/trust/revocations.ts'
@@ -40,7 +40,7 @@ export async function findInviteCopies(context: Context): Promise<readonly strin
 
 async function invitesIn(disk: Context['disk'], path: string): Promise<readonly Invite[]> {
   const bytes = await orNull(() => readFile(disk, path))
-  const text = bytes === null ? '' : decodeLossy(bytes)
+  const text = bytes === null ? '' : decodeText(bytes)
   const texts = tryDecodeZ32(text) === null ? (text.match(/[a-z0-9]{200,}/g) ?? []) : [text]
   return texts.flatMap((candidate) => {
     const file = tryDecodeZ32(candidate)

@@ -3,7 +3,7 @@ import type { Manifest } from '../../core/artifact/manifest.ts'
 import { expandedOtaJson, plainOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import { otaJsonBytesMax, userFileBytesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
-import { decodeLossy } from '../../core/base/user-text.ts'
+import { decodeSignedText } from '../../core/base/user-text.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
 import {
   blankScheduleTabs,
@@ -18,7 +18,7 @@ export async function hasShortOtaJson(disk: Disk, folder: string): Promise<boole
 
 export async function hasScheduleTabs(disk: Disk, folder: string): Promise<boolean> {
   const bytes = await disk.read(`${folder}/ota.json`, otaJsonBytesMax)
-  const text = bytes === null ? '' : decodeLossy(bytes)
+  const text = bytes === null ? '' : decodeSignedText(bytes)
   return blankScheduleTabs(text) !== text
 }
 
@@ -46,7 +46,9 @@ export async function findNormalisedPath(
     const isPatterns = /^\.ota(?:ignore|exec)$/.test(name) && entry.size <= userFileBytesMax
     const bytes = isOtaJson || isPatterns ? await disk.read(path) : null
     if (bytes === null) continue
-    const differs = isOtaJson ? plainOtaJson(bytes) !== bytes : /\[[!^:]/.test(decodeLossy(bytes))
+    const differs = isOtaJson
+      ? plainOtaJson(bytes) !== bytes
+      : /\[[!^:]/.test(decodeSignedText(bytes))
     if (differs) return entry.path
   }
   return null

@@ -1,7 +1,7 @@
 /** Parses TOML and suggests fixes for common syntax errors. */
 import { parse, TomlError } from 'smol-toml'
 import type { Bytes } from '../../core/base/bytes.ts'
-import { lookAlikeHint, decodeUserText, type ParseError } from '../../core/base/user-text.ts'
+import { decodeUserText, lookAlikeHint, type ParseError } from '../../core/base/user-text.ts'
 
 /** The parsed values, and the source text for finding line numbers. */
 export interface Toml {

@@ -1,7 +1,6 @@
 /** Stores the keys with which a member reads private releases. */
-import { equal, fromText, type Bytes } from '../../core/base/bytes.ts'
+import { equal, fromText, type Bytes, toText } from '../../core/base/bytes.ts'
 import type { Disk } from '../../core/base/ports.ts'
-import { decodeLossy } from '../../core/base/user-text.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
 import type { InviteFile } from '../../core/records/signer-exchange.ts'
 import { findInviteError } from '../../core/trust/invites.ts'
@@ -21,7 +20,7 @@ export function parseSlotKeys(text: string): SlotKeys | null {
 
 export async function readSlotKeys(disk: Disk, folder: string): Promise<SlotKeys | null> {
   const stored = await disk.read(`${folder}/slot-keys`)
-  return stored === null ? null : parseSlotKeys(decodeLossy(stored))
+  return stored === null ? null : parseSlotKeys(toText(stored))
 }
 
 /**

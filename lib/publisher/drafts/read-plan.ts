@@ -1,14 +1,8 @@
 import type { Bytes } from '../../core/base/bytes.ts'
 import { OtaError, orNull } from '../../core/base/errors.ts'
-import {
-  decodeLossy,
-  formatParseError,
-  decodeUserText,
-  type ParseError
-} from '../../core/base/user-text.ts'
+import { decodeUserText, formatParseError, type ParseError } from '../../core/base/user-text.ts'
 import type { PublisherContext } from '../context.ts'
 import { requireRelease } from './release.ts'
-import { blankComments } from '../../core/records/ota-json/editor-forms.ts'
 import { parseJsonText, type Json } from '../../core/records/ota-json/strict-json.ts'
 import type { FindRelease } from '../../core/rollout/plan/read-targeting.ts'
 import { readPolicyFile, type PolicyFile } from '../../core/rollout/plan/read-policy-file.ts'
@@ -97,18 +91,14 @@ export function planValues(bytes: Bytes, path: string): unknown {
       hint: error.hint
     })
   }
-  const lines = decodeLossy(bytes).split('\n')
-  if (lines.every((line) => /^\s*(?:#|$)/.test(line))) {
+  const text = decodeUserText(bytes)
+  if (typeof text !== 'string') return refuse(text)
+  if (text.split('\n').every((line) => /^\s*(?:#|$)/.test(line))) {
     throw new OtaError('POLICY_INVALID', `the plan file ${path} is empty`, {
       hint: 'omit --plan to use the default plan'
     })
   }
-  if (!/\.toml$/i.test(path)) {
-    const text = decodeUserText(bytes)
-    return typeof text === 'string'
-      ? toPlainValue(parseJsonText(blankComments(text), refuse))
-      : refuse(text)
-  }
+  if (!/\.toml$/i.test(path)) return toPlainValue(parseJsonText(text, 'jsonc', refuse))
   const found = readToml(bytes)
   if ('reason' in found) return refuse(found)
   const fields = Object.entries(found.values)

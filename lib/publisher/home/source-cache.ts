@@ -7,7 +7,7 @@ import { toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import { fromLine, toLine } from '../../core/trust/z32-file.ts'
 import { userFileBytesMax } from '../../core/base/limits.ts'
-import { decodeLossy } from '../../core/base/user-text.ts'
+import { decodeText } from '../../core/base/user-text.ts'
 
 /** Distinguishes a source file from a pack file, which is JSON. */
 const HEAD = 'upswell/source/1'
@@ -44,7 +44,7 @@ export function encodeSourceFile(source: Source): Bytes {
 
 /** Null for a file of another kind; `NOT_CANONICAL` for a damaged one. */
 export function readSourceFile(bytes: Bytes, path: string): Source | null {
-  const text = decodeLossy(bytes).trimStart()
+  const text = decodeText(bytes).trimStart()
   if (!text.startsWith(`${HEAD} `)) return null
   return decodeSource(fromLine(fromText(text.slice(HEAD.length)), path))
 }

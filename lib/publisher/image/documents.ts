@@ -1,11 +1,10 @@
 /** Reads the JSON documents of an image: indexes, manifests and the configuration. */
 import { posix } from 'node:path'
 import * as v from 'valibot'
-import { concat, type Bytes } from '../../core/base/bytes.ts'
+import { concat, type Bytes, toText } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import { MIB } from '../../core/base/units.ts'
-import { decodeLossy } from '../../core/base/user-text.ts'
 import type { ImageConfig } from '../../core/records/image/types.ts'
 import { isReservedMount } from '../../core/records/ota-json/image-section.ts'
 import { badImage } from './errors.ts'
@@ -113,7 +112,7 @@ export async function readDocument<T>(
   schema: v.GenericSchema<unknown, T>
 ): Promise<T> {
   const bytes = await readSmall(await openBlob(files, blob), blob.name)
-  return parseDocument(decodeLossy(bytes), blob.name, schema)
+  return parseDocument(toText(bytes), blob.name, schema)
 }
 
 export function parseDocument<T>(

@@ -4,7 +4,8 @@ import { socketLineBytesMax } from '../../core/base/limits.ts'
 import { builds020 } from '../../core/base/package-version.ts'
 import { isAtLeast } from '../../core/base/parse.ts'
 import type { Disk } from '../../core/base/ports.ts'
-import { detectEncoding, stripBom } from '../../core/base/user-text.ts'
+import { textBytes } from '../../core/base/bytes.ts'
+import { decodeSignedText } from '../../core/base/user-text.ts'
 import { withCriticalAnalysisTerms } from '../../core/records/authority/analysis-extension.ts'
 import { oneWaySince } from '../../core/records/authority/data-format.ts'
 import { anyPlatform } from '../../core/records/authority/platforms.ts'
@@ -177,7 +178,7 @@ export async function secondBuildFeature(disk: Disk, tree: Tree): Promise<string
   if (isDataRelease(otaJson) && platform !== anyPlatform) return `a data release for ${platform}`
   for (const name of otaJson.params.size === 0 ? ['ota.json'] : ['ota.json', 'params.json']) {
     const bytes = await withPlainOtaJson(disk, folder).read(`${folder}/${name}`)
-    if (bytes !== null && (detectEncoding(bytes) !== 'utf-8' || stripBom(bytes) !== bytes))
+    if (bytes !== null && textBytes(decodeSignedText(bytes)) !== bytes.byteLength)
       return `the encoding of ${name}`
   }
   return null

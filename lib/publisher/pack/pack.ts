@@ -28,7 +28,7 @@ import type { PackOperation } from './pack-work.ts'
 import { executableHint, mismatchNote } from './portability.ts'
 import { decodePublishedOtaJson } from './published-ota-json.ts'
 import * as json from '../../core/records/json-format.ts'
-import { decodeLossy } from '../../core/base/user-text.ts'
+import { decodeText } from '../../core/base/user-text.ts'
 import { otaJsonBytesMax } from '../../core/base/limits.ts'
 import { anyPlatform } from '../../core/records/authority/platforms.ts'
 
@@ -331,7 +331,7 @@ export function encodePackFile(files: readonly PackFile[]): Bytes {
 
 /** Throws `NOT_CANONICAL` for an invalid pack file. */
 export function decodePackFile(bytes: Bytes, path: string): readonly PackFile[] {
-  const text = decodeLossy(bytes)
+  const text = decodeText(bytes)
   const refuse = (problem: string): never => {
     throw new OtaError('NOT_CANONICAL', `${path} is not a pack file: ${problem}`, {
       hint: 'create one: ota-publish pack DIR -o FILE'

@@ -1,7 +1,7 @@
 /** What a signer should know about a release's workers and scheduled jobs. */
 import type { Bytes } from '../../core/base/bytes.ts'
 import { MINUTE } from '../../core/base/units.ts'
-import { blankComments } from '../../core/records/ota-json/editor-forms.ts'
+import { parseOtaJson } from '../../core/records/ota-json/editor-forms.ts'
 import {
   cronRulesSince,
   differsOnOlderNodes,
@@ -10,7 +10,7 @@ import {
   spellingAsInCron,
   type Schedule
 } from '../../core/records/ota-json/schedule.ts'
-import { parseJson, type Json } from '../../core/records/ota-json/strict-json.ts'
+import type { Json } from '../../core/records/ota-json/strict-json.ts'
 import type { FurtherProcess, OtaJson } from '../../core/records/ota-json/types.ts'
 import { zoneOffset } from '../../host/config/time-zone.ts'
 
@@ -112,7 +112,7 @@ function singlesOnlyIn(
 }
 
 function customKeyWarnings(file: Bytes): readonly string[] {
-  const section = entriesOf(parseJson(file, 'ota.json', blankComments)).get('processes')
+  const section = entriesOf(parseOtaJson(file)).get('processes')
   return [...entriesOf(section)]
     .filter(([key, value]) => key.startsWith('x-') && entriesOf(value).has('start'))
     .map(

@@ -4,7 +4,7 @@ import { viewInput } from '../../core/artifact/input-view.ts'
 import type { Pack } from '../../core/artifact/pack.ts'
 import { equal } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import { decodeLossy } from '../../core/base/user-text.ts'
+import { decodeSignedText } from '../../core/base/user-text.ts'
 import type { NetworkRules } from '../../core/evidence/mode-rules.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
@@ -355,7 +355,7 @@ async function readTree(
     : cachedFile(publisher, treeDigest, 'ota'))
   // The decoded file lacks a section in which every process is ignored.
   const processFile =
-    file && (otaJson?.processes || decodeLossy(file).includes('"processes"')) ? file : null
+    file && (otaJson?.processes || decodeSignedText(file).includes('"processes"')) ? file : null
   const known = {
     manifest,
     otaJson,

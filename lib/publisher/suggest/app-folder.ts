@@ -2,7 +2,7 @@
 import { looksExecutable, magicBytes } from '../../core/artifact/executables.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { MIB } from '../../core/base/units.ts'
-import { decodeLossy } from '../../core/base/user-text.ts'
+import { decodeText } from '../../core/base/user-text.ts'
 
 const sourceBytesMax = 4 * MIB
 const sourceFilesMax = 5_000
@@ -49,7 +49,7 @@ export class AppFolder {
     const stat = await this.#disk.stat(`${this.path}/${path}`)
     const isSmall = stat?.type === 'file' && stat.size <= sourceBytesMax
     const bytes = isSmall ? await this.#disk.read(`${this.path}/${path}`) : null
-    return bytes === null ? '' : decodeLossy(bytes)
+    return bytes === null ? '' : decodeText(bytes)
   }
 
   /** Judges by content: a downloaded program often lacks its executable bit. */

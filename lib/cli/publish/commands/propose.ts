@@ -1,7 +1,7 @@
 import { OtaError } from '../../../core/base/errors.ts'
 import {
-  formatParseError,
   decodeUserText,
+  formatParseError,
   normalizeLine,
   normalizeNote
 } from '../../../core/base/user-text.ts'

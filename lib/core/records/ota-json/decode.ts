@@ -13,7 +13,7 @@ import { Field, namePattern, orEmpty } from './field.ts'
 import { commandsWithPlaceholders } from './hook-commands.ts'
 import { readImage } from './image-section.ts'
 import { listenVariables, listenVariablesIn } from './listen-variables.ts'
-import { blankComments, expandShortForm } from './editor-forms.ts'
+import { parseOtaJson, expandShortForm } from './editor-forms.ts'
 import { parseJson } from './strict-json.ts'
 import { metricsKeys, readMetrics } from './metrics-section.ts'
 import { readParams } from './params.ts'
@@ -75,7 +75,7 @@ const keys = [
  * and fills in the most conservative defaults. Throws `BAD_TREE` with the path and a hint.
  */
 export function decodeOtaJson(bytes: Bytes): OtaJson {
-  const written = parseJson(bytes, 'ota.json', blankComments)
+  const written = parseOtaJson(bytes)
   const expanded = expandShortForm(written)
   // The expanded text is what nodes get, so the limits apply to it.
   const file = expanded === null ? written : parseJson(fromText(expanded))

@@ -2,13 +2,11 @@
  * The forms of `ota.json` that people write and nodes never see: comments, trailing commas,
  * `$schema`, tabs in a schedule, the keys `progress` and `installer`, and the short form of a web app.
  */
+import { parseTree, visit } from 'jsonc-parser'
+import type { Bytes } from '../../base/bytes.ts'
 import { Field } from './field.ts'
-import type { Json } from './strict-json.ts'
+import { parseJson, type Json } from './strict-json.ts'
 
-const string = String.raw`"(?:[^"\\\r\n]|\\.)*"`
-const comments = new RegExp(String.raw`${string}|//[^\r\n]*|/\*[^]*?(?:\*/|$)`, 'g')
-const trailingCommas = new RegExp(String.raw`${string}|,(?=\s*[}\]])(?<![[{,:]\s*,)`, 'g')
-const structure = new RegExp(String.raw`"\$schema"\s*:\s*${string}(?:\s*,)?|${string}|[[\]{}]`, 'g')
 const schedules = /(?<!\\)"schedule"\s*:\s*"(?:[ \t]|\\t)*[\d*?@](?:[\w*?,/#+ \t-]|\\t)*"/g
 
 /** A line of a crontab often has tabs between its fields. */
@@ -18,25 +16,37 @@ export function blankScheduleTabs(text: string): string {
   )
 }
 
-/** Replaces comments, trailing commas and a schedule's tabs with spaces, so that errors keep their position. */
-export function blankComments(text: string): string {
-  return blankTrailingCommas(
-    blankScheduleTabs(text).replaceAll(comments, (token) =>
-      isClosedComment(token) ? blank(token) : token
-    )
-  )
+/** Parses `ota.json` as its author wrote it. Throws `BAD_TREE`. */
+export function parseOtaJson(bytes: Bytes): Json {
+  return parseJson(bytes, 'ota.json', 'jsonc', blankScheduleTabs)
 }
 
 /** Returns a valid file as strict JSON without `$schema`; unchanged if it already is that. */
 export function withoutEditorForms(text: string): string {
-  let depth = 0
-  const withoutSchema = blankComments(text).replaceAll(structure, (token) => {
-    if (token === '{' || token === '[') depth += 1
-    if (token === '}' || token === ']') depth -= 1
-    return depth === 1 && /^"\$schema"\s*:/.test(token) ? blank(token) : token
-  })
-  if (withoutSchema === text) return text
-  const lines = blankTrailingCommas(withoutSchema).split(/[\r\n]/)
+  let plain = blankScheduleTabs(text)
+  /** Keeps the positions of all other tokens. */
+  const erase = (offset: number, length: number): void => {
+    const end = offset + length
+    plain = plain.slice(0, offset) + blank(plain.slice(offset, end)) + plain.slice(end)
+  }
+  const eraseTrailingCommas = (): void => {
+    const onSeparator = (_: string, offset: number): void => {
+      if (/^,\s*[}\]]/.test(plain.slice(offset))) erase(offset, 1)
+    }
+    visit(plain, { onSeparator })
+  }
+  visit(plain, { onComment: erase })
+  eraseTrailingCommas()
+  const schema = parseTree(plain)?.children?.find(
+    (entry) => entry.children?.[0]?.value === '$schema'
+  )
+  if (schema !== undefined && plain.startsWith('"$schema"', schema.offset)) {
+    const comma = /^\s*,/.exec(plain.slice(schema.offset + schema.length))?.[0] ?? ''
+    erase(schema.offset, schema.length + comma.length)
+  }
+  eraseTrailingCommas()
+  if (plain === text) return text
+  const lines = plain.split(/[\r\n]/)
   return lines.map((line) => (line.trim() === '' ? '' : `${line.trimEnd()}\n`)).join('')
 }
 
@@ -48,24 +58,28 @@ export const publishedInstallerKey = 'x-upswell-installer'
 /** The first version that knows `requires.installer`. */
 export const installerSince = '0.33.0'
 
-const keysAndBrackets = new RegExp(String.raw`(${string})(\s*:)?|[[\]{}]`, 'g')
-
 /** Renames `metrics.read.NAME.progress` and `requires.installer` in a valid file without comments. */
 export function withPublishedKeys(text: string): string {
-  /** The latest key at each depth. */
-  const path: unknown[] = []
-  return text.replaceAll(keysAndBrackets, (token, key?: string, colon?: string) => {
-    if (token === '{' || token === '[') path.push(null)
-    if (token === '}' || token === ']') path.pop()
-    if (key === undefined || colon === undefined) return token
-    path.splice(-1, 1, JSON.parse(key))
-    const [section, list, name, field, deeper] = path
-    const isInstaller = section === 'requires' && list === 'installer' && name === undefined
-    if (isInstaller) return `"${publishedInstallerKey}"${colon}`
-    const isReading = section === 'metrics' && list === 'read' && !String(name).startsWith('x-')
-    const isProgress = isReading && field === 'progress' && deeper === undefined
-    return isProgress ? `"${publishedProgressKey}"${colon}` : token
+  let published = ''
+  let copied = 0
+  visit(text, {
+    // oxlint-disable-next-line max-params -- the library calls it so
+    onObjectProperty(key, offset, length, _line, _column, pathOf) {
+      const renamed = publishedKeyOf([...pathOf(), key])
+      if (renamed === null) return
+      published += `${text.slice(copied, offset)}"${renamed}"`
+      copied = offset + length
+    }
   })
+  return published + text.slice(copied)
+}
+
+function publishedKeyOf(path: readonly (string | number)[]): string | null {
+  const [section, list, name, field] = path
+  if (section === 'requires' && list === 'installer' && path.length === 2)
+    return publishedInstallerKey
+  const isReading = section === 'metrics' && list === 'read' && !String(name).startsWith('x-')
+  return isReading && field === 'progress' && path.length === 4 ? publishedProgressKey : null
 }
 
 /** The first version that can pack the short form. */
@@ -153,15 +167,6 @@ function stringify(value: unknown): string {
   const entries: readonly [unknown, unknown][] =
     value instanceof Map ? [...value] : Object.entries(value)
   return `{${entries.map(([key, item]) => `${stringify(key)}: ${stringify(item)}`).join(', ')}}`
-}
-
-/** An unclosed comment is left for the parser to report. */
-function isClosedComment(token: string): boolean {
-  return /^\/\/|^\/\*[^]*\*\/$/.test(token)
-}
-
-function blankTrailingCommas(text: string): string {
-  return text.replaceAll(trailingCommas, (token) => (token === ',' ? ' ' : token))
 }
 
 function blank(token: string): string {

@@ -1,15 +1,15 @@
-/** A strict JSON parser whose errors have a line, a column and a hint. */
+/** Parses JSON strictly, with errors that have a line, a column and a hint. */
+import { printParseErrorCode, visit } from 'jsonc-parser'
 import type { Bytes } from '../../base/bytes.ts'
 import { otaJsonBytesMax } from '../../base/limits.ts'
 import {
-  decodeLossy,
-  detectEncoding,
   notUtf8,
   formatParseError,
   lookAlikeHint,
   showCharacter,
   showHidden,
-  type ParseError
+  type ParseError,
+  decodeSignedText
 } from '../../base/user-text.ts'
 import { OtaError } from '../../base/errors.ts'
 
@@ -46,11 +46,10 @@ export class FileError extends OtaError {
 /** A JSON value. Objects are maps, so keys cannot collide with prototype properties. */
 export type Json = null | boolean | number | string | readonly Json[] | ReadonlyMap<string, Json>
 
+/** `jsonc` also allows comments and trailing commas. */
+type Dialect = 'json' | 'jsonc'
+
 const depthMax = 16
-const space = /[ \t\n\r]*/y
-const literal = /null|true|false/y
-const number = /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?/y
-const string = /"(?:[^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*"/uy
 
 /**
  * Parses a JSON file of a release tree: UTF-8 or UTF-16, at most 64 KiB and 16 levels, and no
@@ -60,6 +59,7 @@ const string = /"(?:[^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*"/uy
 export function parseJson(
   bytes: Bytes,
   file = 'ota.json',
+  dialect: Dialect = 'json',
   prepare = (text: string): string => text
 ): Json {
   const reject = (reason: string, hint: string): never => {
@@ -70,117 +70,86 @@ export function parseJson(
   if (byteLength > otaJsonBytesMax) {
     reject(`at most ${otaJsonBytesMax} bytes, have ${byteLength}`, 'move long content to a file')
   }
-  const text = decodeStrictly(bytes)
-  return text === null
-    ? rejectSyntax(notUtf8(decodeLossy(bytes)))
-    : parseJsonText(prepare(text), rejectSyntax)
+  const text = decodeSignedText(bytes)
+  // A replacement character may also be what the author wrote.
+  const unreadable = isValidText(bytes) ? null : notUtf8(text)
+  return unreadable ? rejectSyntax(unreadable) : parseJsonText(prepare(text), dialect, rejectSyntax)
 }
 
-/** Null for invalid bytes. Removes a byte order mark. */
-function decodeStrictly(bytes: Bytes): string | null {
+function isValidText(bytes: Bytes): boolean {
   try {
-    return new TextDecoder(detectEncoding(bytes), { fatal: true }).decode(bytes)
-  } catch (error) {
-    if (error instanceof TypeError) return null
-    throw error
+    decodeSignedText(bytes, { fatal: true })
+    return true
+  } catch {
+    return false
   }
 }
 
 /** Throws the caller's error for a syntax error. */
 type Reject = (error: ParseError) => never
 
-/** Parses already decoded text, for files outside a release tree. */
-export function parseJsonText(text: string, reject: Reject): Json {
-  const parser = new Parser(text, reject)
-  const value = parser.value(0)
-  parser.end()
-  return value
+const expectations: Readonly<Record<string, string>> = {
+  ValueExpected: 'a value',
+  PropertyNameExpected: 'a key in double quotes',
+  ColonExpected: '":"',
+  CommaExpected: '","',
+  CloseBraceExpected: '"}"',
+  CloseBracketExpected: '"]"',
+  EndOfFileExpected: 'the end of the file'
 }
 
-class Parser {
-  readonly #text: string
-  readonly #reject: Reject
-  #offset = 0
-
-  constructor(text: string, reject: Reject) {
-    this.#text = text
-    this.#reject = reject
+/** Parses already decoded text, for files outside a release tree. */
+export function parseJsonText(text: string, dialect: Dialect, reject: Reject): Json {
+  const fail = (offset: number, reason: string, hint: string): never => {
+    const before = text.slice(0, offset).split('\n')
+    return reject({ line: before.length, column: (before.at(-1) ?? '').length + 1, reason, hint })
   }
-
-  value(depth: number): Json {
-    if (depth > depthMax) this.#fail(`nested deeper than ${depthMax}`, 'reduce the nesting')
-    this.#take(space)
-    if (this.#consume('{')) return this.#object(depth + 1)
-    if (this.#consume('[')) return this.#list(depth + 1)
-    const token = this.#take(literal) || this.#take(number) || this.#take(string)
-    if (token === '') this.#failExpected('a value')
-    // Cast: the token is one literal, number or string of JSON.
-    const value = JSON.parse(token) as null | boolean | number | string
-    if (typeof value === 'number' && !Number.isFinite(value)) {
-      this.#fail('number out of range', 'use a smaller number')
-    }
-    return value
+  const failSyntax = (offset: number, expected?: string): never => {
+    const { have, hint } = diagnoseJson(text.slice(offset))
+    return fail(offset, expected ? `expected ${expected}, got ${have}` : `unexpected ${have}`, hint)
   }
-
-  end(): void {
-    this.#take(space)
-    if (this.#offset < this.#text.length) this.#failExpected('the end of the file')
+  /** JSON forbids only some control characters in a string. */
+  const checkToken = (offset: number, length: number): void => {
+    if (/\p{Cc}/u.test(text.slice(offset, offset + length))) failSyntax(offset)
   }
-
-  #object(depth: number): ReadonlyMap<string, Json> {
-    const map = new Map<string, Json>()
-    this.#take(space)
-    if (this.#consume('}')) return map
-    do {
-      this.#take(space)
-      const token = this.#take(string)
-      if (token === '') this.#failExpected('a key in double quotes')
-      const key = JSON.parse(token) as string // Cast: a token of `string`.
-      if (map.has(key)) this.#fail(`duplicate key "${showHidden(key)}"`, 'keep one of them')
-      this.#take(space)
-      if (!this.#consume(':')) this.#failExpected('":"')
-      map.set(key, this.value(depth))
-      this.#take(space)
-    } while (this.#consume(','))
-    if (!this.#consume('}')) this.#failExpected('"," or "}"')
-    return map
+  const root: Json[] = []
+  const open: (Json[] | Map<string, Json>)[] = []
+  let key = ''
+  const add = (value: Json, offset: number): void => {
+    if (open.length > depthMax) fail(offset, `nested deeper than ${depthMax}`, 'reduce the nesting')
+    const parent = open.at(-1) ?? root
+    if (Array.isArray(parent)) parent.push(value)
+    else parent.set(key, value)
   }
-
-  #list(depth: number): readonly Json[] {
-    const values: Json[] = []
-    this.#take(space)
-    if (this.#consume(']')) return values
-    do {
-      values.push(this.value(depth))
-      this.#take(space)
-    } while (this.#consume(','))
-    if (!this.#consume(']')) this.#failExpected('"," or "]"')
-    return values
+  const begin = (value: Json[] | Map<string, Json>, offset: number): void => {
+    add(value, offset)
+    open.push(value)
   }
-
-  #take(pattern: RegExp): string {
-    pattern.lastIndex = this.#offset
-    const found = pattern.exec(this.#text)?.[0] ?? ''
-    this.#offset += found.length
-    return found
-  }
-
-  #consume(character: string): boolean {
-    if (this.#text[this.#offset] !== character) return false
-    this.#offset += 1
-    return true
-  }
-
-  #failExpected(expected: string): never {
-    const { have, hint } = diagnoseJson(this.#text.slice(this.#offset))
-    return this.#fail(`expected ${expected}, got ${have}`, hint)
-  }
-
-  #fail(reason: string, hint: string): never {
-    const before = this.#text.slice(0, this.#offset).split('\n')
-    const column = (before.at(-1) ?? '').length + 1
-    return this.#reject({ line: before.length, column, reason, hint })
-  }
+  visit(
+    text,
+    {
+      onObjectBegin: (offset) => begin(new Map(), offset),
+      onArrayBegin: (offset) => begin([], offset),
+      onObjectEnd: () => open.pop(),
+      onArrayEnd: () => open.pop(),
+      onObjectProperty(name, offset, length) {
+        checkToken(offset, length)
+        const parent = open.at(-1)
+        if (parent instanceof Map && parent.has(name))
+          fail(offset, `duplicate key "${showHidden(name)}"`, 'keep one of them')
+        key = name
+      },
+      onLiteralValue(value: null | boolean | number | string, offset, length) {
+        checkToken(offset, length)
+        if (typeof value === 'number' && !Number.isFinite(value))
+          fail(offset, 'number out of range', 'use a smaller number')
+        add(value, offset)
+      },
+      onError: (code, offset) => failSyntax(offset, expectations[printParseErrorCode(code)])
+    },
+    { disallowComments: dialect === 'json', allowTrailingComma: dialect === 'jsonc' }
+  )
+  return root[0] ?? null
 }
 
 /** Common JSON mistakes and their fixes. The first match applies. */

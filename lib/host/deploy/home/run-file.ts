@@ -1,10 +1,9 @@
 import { dirname, join } from 'node:path'
-import { fromText } from '../../../core/base/bytes.ts'
+import { fromText, toText } from '../../../core/base/bytes.ts'
 import { orNull } from '../../../core/base/errors.ts'
 import type { Clock, Disk } from '../../../core/base/ports.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { inBackground } from '../../../core/base/resource.ts'
-import { decodeLossy } from '../../../core/base/user-text.ts'
 import type { RecoveryInput } from '../../../core/cutover/recover.ts'
 import { RunRecorder, runRecordFormat, type RunRecord } from '../../../core/cutover/run-record.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
@@ -25,7 +24,7 @@ export async function openRunFile(
 ): Promise<RunFile> {
   const path = join(home, 'daemon', 'run.json')
   const bytes = await orNull(() => disk.read(path))
-  const record = bytes && json.parseOr(runRecordFormat, decodeLossy(bytes), () => null)
+  const record = bytes && json.parseOr(runRecordFormat, toText(bytes), () => null)
   const boot = bootId()
   const isSameBoot = boot === null ? isLauncherAlive : boot === record?.boot
   const queue = new SerialQueue()

@@ -3,7 +3,7 @@ import { basename, resolve } from 'node:path'
 import { orNull } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { KIB } from '../../../core/base/units.ts'
-import { decodeLossy } from '../../../core/base/user-text.ts'
+import { toText } from '../../../core/base/bytes.ts'
 import type { RunSpec } from './runspec-format.ts'
 
 const shell = /^(?:ba|da|a|k|z)?sh$/
@@ -34,7 +34,7 @@ export async function ignoresArguments(disk: Disk, spec: RunSpec, tree: string):
   const path = resolve(tree, file.replace('{tree}', tree))
   const bytes = await orNull(() => disk.read(path, scriptBytesMax))
   if (bytes === null) return false
-  const text = decodeLossy(bytes)
+  const text = toText(bytes)
   return (isShell || shellScriptHead.test(text)) && !readsArguments.test(text)
 }
 

@@ -1,9 +1,8 @@
 /** Remembers the paths that releases have listed under `persist`, for a rollback to older files. */
 import { dirname, join } from 'node:path'
-import { fromText } from '../../../core/base/bytes.ts'
+import { fromText, toText } from '../../../core/base/bytes.ts'
 import { orNull } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
-import { decodeLossy } from '../../../core/base/user-text.ts'
 import * as json from '../../../core/records/json-format.ts'
 import { compareOrder } from '../../../core/trust/state/release-order.ts'
 
@@ -28,7 +27,7 @@ export async function pathsPersistedSince(
 ): Promise<readonly string[]> {
   const file = join(home, 'daemon', 'persistent-paths.json')
   const bytes = await disk.read(file)
-  const stored = bytes === null ? '{}' : decodeLossy(bytes)
+  const stored = bytes === null ? '{}' : toText(bytes)
   const history = new Map(Object.entries(json.parseOr(historyFormat, stored, () => null) ?? {}))
   for (const { origin, paths } of declarations) {
     for (const path of paths) if (!isNewer(history.get(path), origin)) history.set(path, origin)

@@ -1,6 +1,6 @@
 import { lstatSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { decodeLossy } from '../../../core/base/user-text.ts'
+import { decodeSignedText } from '../../../core/base/user-text.ts'
 import { unlessUnreadable } from '../../system/files.ts'
 import { parseObject } from '../json-lines.ts'
 
@@ -16,7 +16,7 @@ export function findDaemonScript(tree: string): string | null {
 }
 
 function startOf(tree: string): readonly string[] {
-  const text = unlessUnreadable(() => decodeLossy(readFileSync(join(tree, 'ota.json'))))
+  const text = unlessUnreadable(() => decodeSignedText(readFileSync(join(tree, 'ota.json'))))
   const start = parseObject(text ?? '')?.['start']
   return Array.isArray(start) ? start.map(String) : []
 }

@@ -1,10 +1,10 @@
 /** Reads signed records from files, folders, bundles and mirrors, and detects their types. */
 import { basename } from 'node:path'
-import { equal, fromHex, fromText, toText, type Bytes } from '../../../core/base/bytes.ts'
+import { equal, fromHex, fromText, type Bytes } from '../../../core/base/bytes.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
 import { isOtaError, OtaError, attempt, orNull } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
-import { stripBom } from '../../../core/base/user-text.ts'
+import { decodeText } from '../../../core/base/user-text.ts'
 import { MIB } from '../../../core/base/units.ts'
 import type { CoreRef } from '../../../core/records/authority/release.ts'
 import { bundleTag } from '../../../core/records/bundle.ts'
@@ -135,11 +135,8 @@ async function readArchive(disk: Disk, path: string, source: string): Promise<In
 
 /** Parses text: either one encoded record, or a feed dump with one block per line. */
 function parseTextRecords(bytes: Bytes, source: string): readonly InputRecord[] {
-  const lines = isPlainText(stripBom(bytes))
-    ? toText(bytes)
-        .split('\n')
-        .map((line) => line.trim())
-    : []
+  const text = decodeText(bytes)
+  const lines = /^[\n -~]*$/.test(text) ? text.split('\n').map((line) => line.trim()) : []
   const [first, ...rest] = lines.filter((line) => line !== '')
   if (first === undefined) return [unknownFormat(source)]
   const unwrapped = isLineWrapped(first, rest) ? decodeLine([first, ...rest].join('')) : null
@@ -169,10 +166,6 @@ function isRecord(line: string): boolean {
 /** Decodes z-base-32, or hex as some tools print it. No valid record is ambiguous. */
 function decodeLine(line: string): Bytes | null {
   return /^(?:[0-9a-f]{2})+$/.test(line) ? fromHex(line) : tryDecodeZ32(line)
-}
-
-function isPlainText(bytes: Bytes): boolean {
-  return bytes.every((byte) => byte === 0x0a || byte === 0x0d || (byte >= 0x20 && byte < 0x7f))
 }
 
 const prefixes = {

@@ -16,7 +16,7 @@ test('a policy that could widen by mistake is refused with its path (S57)', asyn
     ['{"plan":"custom","stages":[{"share":150}]}', 'stages'],
     ['{"plan":"standart"}', 'plan'],
     ['{"paln":"small"}', 'paln'],
-    ['{', 'plan.json, line 1, column 2: expected a key']
+    ['{', 'plan.json, line 1, column 2: expected "}"']
   ]
   for (const [text, path] of bad) {
     writeFileSync(signers.file('plan.json'), text)

@@ -19,11 +19,10 @@ function utf16(text: string, order: 'little' | 'big'): Bytes {
 const savedAs: readonly ((text: string) => Bytes)[] = [
   fromText,
   (text) => fromText(`\ufeff${text}`),
-  (text) => utf16(text, 'little'),
-  (text) => utf16(text, 'big'),
   (text) => utf16(`\ufeff${text}`, 'little'),
   (text) => utf16(`\ufeff${text}`, 'big')
 ]
+const unmarked = [(text: string) => utf16(text, 'little'), (text: string) => utf16(text, 'big')]
 
 test('text decodes the same in every supported encoding and line ending', (t) => {
   const texts = fc.string({ unit: 'grapheme', maxLength: 40 }).map((text) => `k = ${text}`)
@@ -41,6 +40,7 @@ test('text decodes the same in every supported encoding and line ending', (t) =>
     reason: 'is not UTF-8',
     hint: 'save the file as UTF-8'
   })
+  for (const save of unmarked) t.is(typeof decodeUserText(save('a = 1')), 'object', 'refused')
 })
 
 function refused(bytes: Bytes): string {
@@ -58,7 +58,7 @@ const minimal = '{ "ota": 1, "name": "a",\n"start": ["a"], "state": { "class": "
 test('ota.json and params.json read the same in every encoding', (t) => {
   const text = `${minimal}, "version": "Caf\u00e9 \ufffd", "params": { "a": { "type": "text" } } }`
   const expected = decodeOtaJson(fromText(text))
-  for (const save of savedAs) {
+  for (const save of [...savedAs, ...unmarked]) {
     t.alike(decodeOtaJson(save(text.replaceAll('\n', '\r\n'))), expected)
     t.is(decodeParams(save('{ "a": "\u00e9" }'), expected.params).get('a'), '\u00e9')
   }
@@ -68,27 +68,21 @@ test('ota.json and params.json read the same in every encoding', (t) => {
 
 test('syntax errors give the position, the token and a hint', (t) => {
   const typos: readonly (readonly [input: string, message: string])[] = [
-    [
-      ', \u201cversion": "1" }',
-      'expected a key in double quotes, got \u201c | \u201c is a typographic quote'
-    ],
-    [", 'version': '1' }", "expected a key in double quotes, got ' | use double quotes instead"],
-    [', version: "1" }', 'got version | put strings and keys in double quotes'],
-    [',\u00a0"version": "1" }', 'got U+00A0 | U+00A0 is invisible'],
-    [
-      ', "version"\uff1a "1" }',
-      'expected ":", got \uff1a | \uff1a is a full-width character: write :'
-    ],
-    [', "version": "a\tb" }', 'expected a value, got " | a string cannot span lines'],
-    [', "version": "C:\\dir" }', 'expected a value, got " | write a backslash as \\\\'],
+    [', \u201cversion": "1" }', 'unexpected \u201c | \u201c is a typographic quote'],
+    [", 'version': '1' }", "unexpected ' | use double quotes instead"],
+    [', version: "1" }', 'unexpected version | put strings and keys in double quotes'],
+    [',\u00a0"version": "1" }', 'unexpected U+00A0 | U+00A0 is invisible'],
+    [', "version"\uff1a "1" }', 'unexpected \uff1a | \uff1a is a full-width character: write :'],
+    [', "version": "a\tb" }', 'unexpected " | a string cannot span lines'],
+    [', "version": "C:\\dir" }', 'unexpected " | write a backslash as \\\\'],
     [', "x-a": [1,,] }', 'expected a value, got ,'],
-    [' /* open }', 'got /* | the comment has no closing */'],
-    [' } # the end', 'expected the end of the file, got # | JSON has no comments'],
-    [' "version": "1" }', 'expected "," or "}", got " | a comma or a colon is missing before it'],
+    [' /* open }', 'unexpected /* | the comment has no closing */'],
+    [' } # the end', 'unexpected # | JSON has no comments'],
+    [' "version": "1" }', 'expected ",", got " | a comma or a colon is missing before it'],
     [', "startTimeout": 1,5 }', 'got 5 | write numbers as 90, 0.5 or 1e6'],
-    [', "x-a": True }', 'got True | write true, false or null in lower case'],
-    [', "x-a": NaN }', 'got NaN | JSON has no such value'],
-    ['', 'expected "," or "}", got the end of the file | the file is empty, or its end was cut off']
+    [', "x-a": True }', 'unexpected True | write true, false or null in lower case'],
+    [', "x-a": NaN }', 'unexpected NaN | JSON has no such value'],
+    ['', 'expected "}", got the end of the file | the file is empty, or its end was cut off']
   ]
   for (const [typo, expected] of typos) {
     const all = refused(fromText(minimal + typo))

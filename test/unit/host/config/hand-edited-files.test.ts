@@ -77,7 +77,7 @@ test('a plan is read in any common encoding, and ambiguous input is rejected', (
   t.is(read(asUtf16('policy = 1\r\nplan = "short"'), 'P.TOML'), '5 stages')
   t.is(read(fromText(`// mine\n${plan}`), 'p.json'), '5 stages')
   const mistakes: readonly (readonly [text: string, message: string])[] = [
-    ['{ "plan": "short",\n "plan": "urgent" }', 'p.json, line 2, column 8: duplicate key "plan"'],
+    ['{ "plan": "short",\n "plan": "urgent" }', 'p.json, line 2, column 2: duplicate key "plan"'],
     ['{ "plan": "Short" }', 'policy plan: must be one of auto, standard, short, '],
     ['{ "plan": "Short" }', ', not "Short"'],
     ['{ "start": 1795284000 }', 'policy start: 1795284000 is too small for unix ms'],
