@@ -2,10 +2,9 @@
  * The file `kills.json`: the last processes that had to be killed, because they did not exit after
  * their stop signal. The launcher writes it, since no daemon runs at the end of a shutdown.
  */
-import { renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { formatDuration } from '../../core/base/quantities.ts'
-import { readOrNull } from '../system/files.ts'
+import { readOrNull, replaceFileSync } from '../system/files.ts'
 import { bestEffort } from '../system/system-errors.ts'
 import { parseObject } from './json-lines.ts'
 
@@ -31,12 +30,8 @@ export function readKills(home: string): readonly Kill[] {
 
 /** Best effort: a disk error must not keep the next version from starting. */
 export function recordKill(home: string, kill: Kill): void {
-  const path = pathOf(home)
   const kills = [...readKills(home), kill].slice(-keptMax)
-  bestEffort(() => {
-    writeFileSync(`${path}.tmp`, JSON.stringify({ v: 1, kills }), { mode: 0o600, flush: true })
-    renameSync(`${path}.tmp`, path)
-  })
+  bestEffort(() => replaceFileSync(pathOf(home), JSON.stringify({ v: 1, kills }), { flush: true }))
 }
 
 export function describeKill({ process, graceMs }: Omit<Kill, 'atMs'>): string {

@@ -1,5 +1,6 @@
 /** Small operations on files that need no `Disk`. They throw system errors. */
-import { closeSync, fsyncSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import type { WriteFileOptions } from 'node:fs'
 import { access, statfs, type FileHandle } from 'node:fs/promises'
 import { fs } from './release-files.ts'
 import { errnoOf } from './system-errors.ts'
@@ -38,6 +39,16 @@ export async function syncPath(path: string): Promise<void> {
 
 export function syncPathSync(path: string): void {
   withFileSync(path, 'r', fsyncSync)
+}
+
+/** Replaces a file so that no reader sees a part of it. A new file gets mode 0600 by default. */
+export function replaceFileSync(
+  path: string,
+  content: string | Uint8Array,
+  options: Exclude<WriteFileOptions, string> = {}
+): void {
+  writeFileSync(`${path}.tmp`, content, { mode: 0o600, ...options })
+  renameSync(`${path}.tmp`, path)
 }
 
 /** `mode` is `R_OK`, `W_OK` or `X_OK`; by default, the path only has to exist. */

@@ -1,4 +1,5 @@
 import { dirname, join } from 'node:path'
+import { replaceLink } from './replace-link.ts'
 import { fromText, toText } from '../../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
@@ -141,9 +142,7 @@ export class Generations {
     const path = join(this.folder, 'live')
     const found = await this.#disk.stat(path)
     if (found?.type === 'link' && (await this.#disk.readLink(path)) === gen) return
-    await this.#disk.remove(`${path}.tmp`)
-    await this.#disk.makeLink(`${path}.tmp`, gen)
-    await this.#disk.rename(`${path}.tmp`, path)
+    await replaceLink(this.#disk, path, gen, `${path}.tmp`)
     await this.#disk.syncFolder(this.folder)
   }
 

@@ -1,6 +1,7 @@
 import * as fs from 'node:fs/promises'
 import { lchown, readdir, statfs } from 'node:fs/promises'
 import { join, dirname } from 'node:path'
+import { replaceLink } from './replace-link.ts'
 import { OtaError, attempt, isOtaError } from '../../../core/base/errors.ts'
 import { diskMarginBytes } from '../../../core/base/limits.ts'
 import type { Disk } from '../../../core/base/ports.ts'
@@ -189,10 +190,7 @@ export class Home {
     const found = await disk.stat(path)
     const current = found?.type === 'link' ? await disk.readLink(path) : ''
     if (found !== null && (current === target || !current.startsWith('versions/'))) return
-    const temporary = join(this.path, 'tmp', 'release-link')
-    await disk.remove(temporary)
-    await disk.makeLink(temporary, target)
-    await disk.rename(temporary, path)
+    await replaceLink(disk, path, target, join(this.path, 'tmp', 'release-link'))
   }
 
   /**

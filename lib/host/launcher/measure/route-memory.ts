@@ -1,4 +1,5 @@
-import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
+import { replaceFileSync } from '../../system/files.ts'
 import { bestEffort } from '../../system/system-errors.ts'
 import type { ReleaseAssets } from '../asset-index.ts'
 import { hashedName, isBuildOutput } from './path-segments.ts'
@@ -72,8 +73,7 @@ export class RouteMemory {
     if (text === this.#saved) return
     this.#savedMs = nowMs
     bestEffort(() => {
-      writeFileSync(`${path}.tmp`, text, { encoding: 'latin1', mode: 0o600 })
-      renameSync(`${path}.tmp`, path)
+      replaceFileSync(path, text, { encoding: 'latin1' })
       this.#saved = text
     })
   }

@@ -1,5 +1,6 @@
 /** The link `data` in a home, through which other programs read a data release. */
 import { dirname, join } from 'node:path'
+import { replaceLink } from '../../home/replace-link.ts'
 import { OtaError } from '../../../../core/base/errors.ts'
 import type { Disk } from '../../../../core/base/ports.ts'
 import { isReleaseName, type ReleaseName } from '../../../../core/records/current-pointer.ts'
@@ -50,10 +51,7 @@ export async function setLink(
   if (release === null) await disk.remove(path)
   else {
     await checkLinkIsFree(disk, home)
-    const temporary = join(home, 'tmp', 'data-link')
-    await disk.remove(temporary)
-    await disk.makeLink(temporary, `${prefix}${release}`)
-    await disk.rename(temporary, path)
+    await replaceLink(disk, path, `${prefix}${release}`, join(home, 'tmp', 'data-link'))
   }
   await disk.syncFolder(home)
 }
