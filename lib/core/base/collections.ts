@@ -1,5 +1,20 @@
-/** Random sampling and size limits for collections. */
+/** Medians, random sampling and size limits for collections. */
 import type { Random } from './ports.ts'
+
+/** The middle value. Of two middle values it is the higher one. */
+export function median(values: readonly number[]): number | undefined {
+  return medianBy(values, (a, b) => a - b)
+}
+
+/** The middle value. Of two middle values it is the lower one. */
+export function lowerMedian(values: readonly number[]): number | undefined {
+  return medianBy(values, (a, b) => b - a)
+}
+
+/** The middle item in this order. Of two middle items it is the later one. */
+export function medianBy<T>(items: readonly T[], order: (a: T, b: T) => number): T | undefined {
+  return items.toSorted(order)[items.length >> 1]
+}
 
 /** Samples up to `count` items without replacement. */
 export function sampleItems<T>(random: Random, items: readonly T[], count: number): T[] {

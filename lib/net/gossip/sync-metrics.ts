@@ -1,4 +1,5 @@
 /** Measures how well this node is in sync with its peers: rounds, coverage and clock skew. */
+import { lowerMedian, median } from '../../core/base/collections.ts'
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { PPM } from '../../core/base/units.ts'
 import { setKey } from '../../core/records/frames/set-ref.ts'
@@ -54,9 +55,7 @@ export function medianSkewMs(peers: readonly Peer[]): number | null {
   const skews = peers
     .filter(({ outbound, hello }) => outbound && hello !== null)
     .map(({ skewMs }) => skewMs)
-    .toSorted((x, y) => x - y)
   if (skews.length < skewPeersMin) return null
-  const middle = Math.floor(skews.length / 2)
-  const [low = 0, high = 0] = [skews[skews.length % 2 === 0 ? middle - 1 : middle], skews[middle]]
+  const [low = 0, high = 0] = [lowerMedian(skews), median(skews)]
   return Math.round((low + high) / 2)
 }

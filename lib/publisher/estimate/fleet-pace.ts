@@ -1,4 +1,5 @@
 /** Sums up what the nodes have reported about the things that set the pace of a rollout. */
+import { medianBy } from '../../core/base/collections.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
 import { HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
 import { workChecksOf } from '../../core/records/authority/pace-extension.ts'
@@ -33,10 +34,12 @@ export function fleetPace(nodes: readonly PacedNode[], { mayRise = false } = {})
     pace ? (pace.requestsPerHour * SECOND) / HOUR : kind === 'library' ? 0 : []
   )
   const arePrograms = 2 * online.filter(({ kind }) => kind === 'library').length > online.length
-  const rises = median(timings, (one) => one.rises?.gapMs ?? -1)?.rises ?? null
+  const middle = (valueOf: (one: (typeof timings)[number]) => number) =>
+    medianBy(timings, (a, b) => valueOf(a) - valueOf(b))
+  const rises = middle((one) => one.rises?.gapMs ?? -1)?.rises ?? null
   const isUnknown = timings.length === 0 || rises?.gaps === 0
-  const readingGapMs = median(timings, (one) => one.readingGapMs ?? -1)?.readingGapMs ?? null
-  const handoverMs = median(timings, (one) => one.handoverMs ?? 0)?.handoverMs ?? 0
+  const readingGapMs = middle((one) => one.readingGapMs ?? -1)?.readingGapMs ?? null
+  const handoverMs = middle((one) => one.handoverMs ?? 0)?.handoverMs ?? 0
   return {
     traffic: rates.length > 0 && rates.length === online.length ? rates : null,
     handoverMs: arePrograms ? programHandoverMs : handoverMs,
@@ -55,8 +58,4 @@ export function rolloutPace(nodes: readonly PacedNode[], policy: Policy): FleetP
 export function describeRisePace({ gapMs }: RisePace): string {
   const unitMs = gapMs < 2 * MINUTE ? SECOND : MINUTE
   return `about every ${formatDuration(Math.max(1, Math.round(gapMs / unitMs)) * unitMs)}`
-}
-
-function median<T>(items: readonly T[], valueOf: (item: T) => number): T | undefined {
-  return items.toSorted((a, b) => valueOf(a) - valueOf(b))[items.length >> 1]
 }

@@ -1,4 +1,5 @@
 /** Publishes evidence and waits for peers to receive it. */
+import { median } from '../../core/base/collections.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { maxClockSkewMs as aheadMsMax } from '../../core/evidence/offer-results.ts'
@@ -69,8 +70,7 @@ export async function waitForPeers(
 
 /** Nodes ignore evidence dated too far in the future. */
 function checkClockSkew(what: string, peers: readonly { readonly skewMs: number }[]): void {
-  const behind = peers.map(({ skewMs }) => -skewMs).toSorted((a, b) => a - b)
-  const aheadMs = behind[behind.length >> 1] ?? 0
+  const aheadMs = median(peers.map(({ skewMs }) => -skewMs)) ?? 0
   if (aheadMs <= aheadMsMax) return
   const skew = formatDuration(aheadMs)
   const delay = formatDuration(aheadMs - aheadMsMax)

@@ -1,3 +1,4 @@
+import { lowerMedian } from '../../core/base/collections.ts'
 import { PPM } from '../../core/base/units.ts'
 import type { SimulationEnding, SimulationResult } from './result.ts'
 
@@ -21,12 +22,8 @@ export function summariseRuns(results: readonly SimulationResult[]): SimulationS
   return {
     runs: results.length,
     endings,
-    exposedPpm: median(shares),
-    endedMs: median(results.map(({ endedMs }) => endedMs)) ?? 0,
-    failed: median(results.map(({ failed }) => failed)) ?? 0
+    exposedPpm: lowerMedian(shares) ?? null,
+    endedMs: lowerMedian(results.map(({ endedMs }) => endedMs)) ?? 0,
+    failed: lowerMedian(results.map(({ failed }) => failed)) ?? 0
   }
-}
-
-function median(values: readonly number[]): number | null {
-  return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)] ?? null
 }

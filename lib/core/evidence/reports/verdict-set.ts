@@ -1,4 +1,5 @@
 /** Verdicts are signed by a drawn sample of nodes, so that others can catch up on a rollout. */
+import { lowerMedian } from '../../base/collections.ts'
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { VersionCache } from '../../base/memoize.ts'
 import { SECOND } from '../../base/units.ts'
@@ -155,8 +156,7 @@ export class VerdictSet {
     if (!enough) return { tag: 'none', voters: n }
     const halted = voters.filter((voter) => effectiveKind(voter) === 'halted')
     if (halted.length * 2 > electorate) {
-      const stages = halted.map((voter) => stageOf(voter, 'halted')).toSorted((a, b) => a - b)
-      const stage = stages[Math.floor((stages.length - 1) / 2)] ?? 1
+      const stage = lowerMedian(halted.map((voter) => stageOf(voter, 'halted'))) ?? 1
       return { tag: 'halted', stage, voters: n }
     }
     const completed = voters.filter((voter) => effectiveKind(voter) === 'completed').length

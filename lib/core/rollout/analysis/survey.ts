@@ -1,4 +1,5 @@
 /** Finds, route by route, how a version usually behaves and how it behaves now. */
+import { median } from '../../base/collections.ts'
 import { unmatchedRoute, type RouteCounts } from '../../records/measurement.ts'
 import { minRequests } from '../plan/analysis-settings.ts'
 import { quantileMs } from './histogram.ts'
@@ -178,7 +179,7 @@ function withHangsAsErrors([name, counts, countedMs]: RouteEntry): RouteEntry {
 /** The consecutive parts around the slowest that are far slower than the median. */
 function slowParts(parts: readonly Sample[]): readonly Sample[] {
   const scores = parts.map(({ latency }) => quantileMs(latency, 0.5) ?? 0)
-  const limit = slowFactor * (scores.toSorted((a, b) => a - b)[scores.length >> 1] ?? 0)
+  const limit = slowFactor * (median(scores) ?? 0)
   if (limit === 0) return []
   let first = scores.indexOf(Math.max(...scores))
   let end = first

@@ -1,4 +1,5 @@
 /** What other nodes say about a reading that only rises. Each result needs a majority of them. */
+import { lowerMedian } from '../../../base/collections.ts'
 import { SECOND } from '../../../base/units.ts'
 import { commonModulus, valueAt, type Position } from './position.ts'
 
@@ -194,7 +195,7 @@ function isMajority(some: readonly Account[], all: readonly Account[]): boolean 
 
 /** The highest value that more than half of the nodes have reached. */
 function majorityValue(nodes: readonly Account[]): number {
-  return nodes.map(({ value }) => value ?? 0).toSorted((a, b) => b - a)[nodes.length >> 1] ?? 0
+  return lowerMedian(nodes.map(({ value }) => value ?? 0)) ?? 0
 }
 
 /** The chance that independent nodes rise as closely together; `Infinity` unless most nodes do. */

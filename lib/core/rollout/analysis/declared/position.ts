@@ -2,6 +2,7 @@
  * Nodes compare a gauge by its last digits, since they need only the distance between their values.
  * A node that has about the same value can restore the leading digits, and any other cannot.
  */
+import { lowerMedian, median } from '../../../base/collections.ts'
 import { HOUR } from '../../../base/units.ts'
 import type { History } from '../baseline.ts'
 import { readingsOf } from '../sample.ts'
@@ -36,13 +37,12 @@ function usualGainPerMs(history: History, name: string): number {
     const before = points[index - 1]
     return before && fromMs > before.fromMs ? (mean - before.mean) / (fromMs - before.fromMs) : []
   })
-  return gains.toSorted((a, b) => a - b)[gains.length >> 1] ?? 0
+  return median(gains) ?? 0
 }
 
 /** The modulus that most of these positions reach, so that one node cannot choose it. */
 export function commonModulus(positions: readonly (Position | null)[]): number {
-  const moduli = positions.flatMap((one) => one?.modulus ?? []).toSorted((a, b) => b - a)
-  return moduli[moduli.length >> 1] ?? Infinity
+  return lowerMedian(positions.flatMap((one) => one?.modulus ?? [])) ?? Infinity
 }
 
 /** The lowest value from `from` upwards that has this position; null if the position has too few digits. */

@@ -1,4 +1,5 @@
 /** What is usual for a reading on this node, and how far it has moved from that. */
+import { medianBy } from '../../../base/collections.ts'
 import type { MetricTotals } from '../../../records/measurement.ts'
 import { blockMs } from '../baseline.ts'
 import { addSamples, emptySample, readingsOf, type Sample } from '../sample.ts'
@@ -44,7 +45,7 @@ export function usualRange(
   const means = meansOf(blocks, name)
   const byBadness = (a: number, b: number): number => (bad === 'down' ? a - b : b - a)
   const worstFirst = means.toSorted(byBadness)
-  const [usual, median] = [worstFirst[means.length >> 2], worstFirst[means.length >> 1]]
+  const [usual, median] = [worstFirst[means.length >> 2], medianBy(means, byBadness)]
   if (usual === undefined || median === undefined || count < minReadings) return null
   // One stretch may be a start or an outage. It makes the check wait longer, but does not blind it.
   const { from, length } = longestRun(means.map((mean) => isWorse(mean, usual, bad)))
@@ -81,8 +82,10 @@ export function trendsOf(
 ): Trends {
   const trends = new Map<string, number | null>()
   for (const name of names) {
-    const means = meansOf(earlier, name).toSorted((a, b) => a - b)
-    const [usual, now] = [means[means.length >> 1], meanOf(readingsOf(recent, name))]
+    const [usual, now] = [
+      medianBy(meansOf(earlier, name), (a, b) => a - b),
+      meanOf(readingsOf(recent, name))
+    ]
     if (usual === undefined || now === null || usual < 0 || now < 0) continue
     trends.set(name, usual + now === 0 ? null : Math.min(trendMax, now / usual))
   }
