@@ -1,8 +1,6 @@
 /** Opens an enrol key, and after a rotation the local keys that it replaces. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
-import { pluralize } from '../../core/base/format-text.ts'
-import { repeatListed } from '../../publisher/operations/repeat-revocations.ts'
 import { currentTrust } from '../../publisher/drafts/control.ts'
 import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
 import { listKeys, wipeKey, type SigningKey } from '../../publisher/keys/key-store.ts'
@@ -24,10 +22,7 @@ export interface EnrolKey {
   readonly formerReaders: readonly BoxPair[]
 }
 
-/**
- * Wipes the keys after `use`. A former key that does not open is passed over with a warning. The key
- * first repeats any revocations that only the trust keeps.
- */
+/** Wipes the keys after `use`. A former key that does not open is passed over with a warning. */
 export async function withEnrolKey<T>(
   context: CommandContext,
   home: PublisherHome,
@@ -59,9 +54,6 @@ export async function withEnrolKey<T>(
       }
     }
     options.passphrases.wipe()
-    const repeated = context.dryRun ? 0 : await repeatListed(home, key)
-    if (repeated > 0)
-      context.out.note(`repeated ${pluralize(repeated, 'revocation')} of former keys`)
     return await use({ key, formerReaders })
   } finally {
     options.passphrases.wipe()

@@ -1,4 +1,4 @@
-/** Has whoever signs the removal of an enrol key also repeat that key's revocations. */
+/** Has whoever signs the removal of an enrol key repeat the revocations that the trust does not list. */
 import { isOtaError } from '../../core/base/errors.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import { SECOND } from '../../core/base/units.ts'
@@ -49,7 +49,7 @@ export async function repeatRevocations(
     await storeRepeats(change, key)
     context.out.note(`"${label}" has repeated ${pluralize(count, 'revocation')} of former keys`)
   } catch (error) {
-    // A script has not been asked for this signature before, and so must not fail without it.
+    // The commit refuses a trust that would end a revocation.
     if (!isOtaError(error)) throw error
     context.out.warnOnStderr(`"${label}" has not repeated the revocations: ${error.message}`)
   }
@@ -80,7 +80,7 @@ export async function sendRepeats(
   await (open === null ? withSyncedView(context, home, { subject: 'members' }, send) : send(open))
 }
 
-export async function deliverRepeats(
+async function deliverRepeats(
   context: CommandContext,
   { result, peer, session }: SyncedView
 ): Promise<void> {

@@ -1,7 +1,7 @@
 /**
  * Lets revocations outlast the enrol keys that signed them. A revoke counts only while its signer
  * has that role, since a removed key could otherwise backdate new ones. So the trust that removes
- * the key lists what the key has revoked, and a remaining key repeats that for older nodes.
+ * the key lists what the key has revoked, and a remaining key repeats what does not fit.
  */
 import { alloc, concat, equal, fromHex, type Bytes } from '../../core/base/bytes.ts'
 import { cached } from '../../core/base/once.ts'
@@ -110,8 +110,8 @@ function byFormerKeys(trustState: TrustState, next: Trust): Revoked {
   return union(contentOf(lapsing), listedIn(currentTrust(trustState).body))
 }
 
-/** What older nodes take for revoked under `next`. */
-function knownToOlderNodes({ revokes }: TrustState, next: Trust): Revoked {
+/** What stays revoked under `next` even if its list has no room. */
+function revokedWithoutList({ revokes }: TrustState, next: Trust): Revoked {
   const kept = keptInvitesOf(next).map(({ invite, revoked, claims }) => ({
     entries: revoked.map((slot) => toEntry(invite, slot)),
     claims
@@ -120,9 +120,9 @@ function knownToOlderNodes({ revokes }: TrustState, next: Trust): Revoked {
   return union(contentOf(lasting), ...kept)
 }
 
-/** What an enrol key of `next` has yet to repeat. `next` may be the current trust. */
+/** What an enrol key of `next` has yet to repeat. */
 export function unrepeated(trustState: TrustState, next: Trust): Revoked {
-  return without(byFormerKeys(trustState, next), knownToOlderNodes(trustState, next))
+  return without(byFormerKeys(trustState, next), revokedWithoutList(trustState, next))
 }
 
 /** The part of `unrepeated` whose invites may still be valid under `next`. */

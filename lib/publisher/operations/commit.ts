@@ -16,7 +16,6 @@ import {
 import { draftName, type Draft } from '../drafts/request.ts'
 import { warnOfEnrolChanges } from './enrol-warnings.ts'
 import {
-  checkOlderNodes,
   publishRepeats,
   removeRepeats,
   requireRevocationsKept,
@@ -142,7 +141,7 @@ export async function commitWithPeer(
   await buildCores(operation, publisher, { peer, trustState: authority.trustState }, draft)
   await checkAgain(operation, { publisher, authority, peer }, commit)
   const change = trustChangeOf(publisher, authority.trustState, draft)
-  // A remaining key's revokes precede the trust, so that older nodes never lack them.
+  // A remaining key's revokes precede the trust, so that no node ever lacks them.
   if (change !== null) await publishRepeats(change, authority)
   // Releases must follow the trust that authorises their new signers. They are stored in the same
   // batch, because older nodes pass signatures on only while their digests differ.
@@ -223,10 +222,7 @@ async function checkAgain(
     operation.out.warn(outdatedError(draft, reason).message)
   }
   const change = trustChangeOf(publisher, trustState, draft)
-  if (change !== null && commit.dropsRevocations !== true) {
-    await requireRevocationsKept(change)
-    await checkOlderNodes(operation, home, change)
-  }
+  if (change !== null && commit.dropsRevocations !== true) await requireRevocationsKept(change)
   if (signingSlots(draft.network, draft.body).length === 0) return
   if (draft.body.tag !== 'trust') warnOfExpiry(operation, publisher, trustState)
   // Committing offline declares the home up to date; it may never have peers to ask.

@@ -1,20 +1,16 @@
-/** Signs and publishes the revokes that keep a removed key's revocations on older nodes too. */
+/** Signs and publishes the revokes that keep those of a removed key's revocations which the trust does not list. */
 import type { Authority } from '../../core/authority/authority.ts'
 import { equal } from '../../core/base/bytes.ts'
 import { DelegatingError } from '../../core/base/delegating-error.ts'
 import { orNull } from '../../core/base/errors.ts'
-import { listFirst, pluralize } from '../../core/base/format-text.ts'
-import { showHidden } from '../../core/base/user-text.ts'
-import {
-  keptRevocationsOf,
-  keptRevocationsSince
-} from '../../core/records/authority/kept-revocations.ts'
+import { pluralize } from '../../core/base/format-text.ts'
+import { keptRevocationsOf } from '../../core/records/authority/kept-revocations.ts'
 import { decodeStatement, encodeStatement } from '../../core/records/authority/statement.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { isMerged } from '../../core/trust/merged-revokes.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
-import type { Operation, PublisherContext } from '../context.ts'
+import type { PublisherContext } from '../context.ts'
 import { currentTrust } from '../drafts/control.ts'
 import {
   atRisk,
@@ -30,12 +26,8 @@ import {
 import { draftFromStatement, draftName, withEntries, type Draft } from '../drafts/request.ts'
 import { signDraft } from '../drafts/sign.ts'
 import { tally } from '../drafts/tally.ts'
-import { findOlderNodes } from '../fleet/node-versions.ts'
 import { storedInService } from '../home/stored-evidence.ts'
 import type { SigningKey } from '../keys/key-store.ts'
-import type { ConnectedHome } from '../network/sync-home.ts'
-import { isPrivateNetwork } from '../private/usable-record.ts'
-import type { PublisherHome } from '../trust-store.ts'
 
 /** The draft of a trust, as a home sees it. */
 export interface TrustChange {
@@ -45,9 +37,8 @@ export interface TrustChange {
   readonly next: Trust
 }
 
-const namedMax = 8
 /** Another enroller runs these, in a home of their own. */
-const remedyCommands = ['revoke', 'sign', 'rekey']
+const remedyCommands = ['revoke', 'sign']
 
 /** Null unless the draft is a trust that would follow the current one. */
 export function trustChangeOf(
@@ -62,9 +53,10 @@ export function trustChangeOf(
   return isNext ? { publisher, trustState, draft, next } : null
 }
 
-/** What no key has repeated for this change yet, as far as this home knows. */
+/** What the next trust does not list and no key has repeated yet, as far as this home knows. */
 export async function dueRepeats(change: TrustChange): Promise<Revoked> {
-  return without(unrepeated(change.trustState, change.next), await storedContent(change))
+  const { trustState, next } = change
+  return without(unrepeated(trustState, next), listedIn(next), await storedContent(change))
 }
 
 /** Repeats them with an enrol key of the next trust. The home keeps the revokes for the commit. */
@@ -91,17 +83,6 @@ export async function removeRepeats(change: TrustChange): Promise<void> {
   await change.publisher.disk.remove(folderOf(change))
 }
 
-/** Repeats what the current trust lists, if no key did when it was committed. Returns the count. */
-export async function repeatListed(
-  { publisher, authority }: PublisherHome,
-  key: SigningKey
-): Promise<number> {
-  const { trustState } = authority
-  const due = unrepeated(trustState, currentTrust(trustState).body)
-  await intakeAll(authority, await signRepeats(publisher, trustState, due, key))
-  return countOf(due)
-}
-
 /** Throws `ORPHANS_REVOCATION` if the trust would end a revocation on every node. */
 export async function requireRevocationsKept(change: TrustChange): Promise<void> {
   const { trustState, draft, next } = change
@@ -115,45 +96,6 @@ export async function requireRevocationsKept(change: TrustChange): Promise<void>
     forOthers: remedyCommands,
     facts: { revocations: countOf(lost) }
   })
-}
-
-/**
- * Older nodes forget the revocations that only the trust keeps. In a private network the rekey that
- * must follow repeats them. In a public one nothing has to follow, so such nodes stop the commit.
- */
-export async function checkOlderNodes(
-  operation: Operation,
-  home: ConnectedHome,
-  change: TrustChange
-): Promise<void> {
-  const { trustState, draft, next } = change
-  const earlier = listedIn(currentTrust(trustState).body)
-  const { entries } = without(atRisk(trustState, next), earlier, await storedContent(change))
-  if (entries.length === 0) return
-  const count = pluralize(entries.length, 'revocation')
-  const older = isPrivateNetwork(trustState) ? [] : await namesOfOlderNodes(operation, home)
-  if (older.length === 0) {
-    const { out } = operation
-    return (out.warnOnStderr ?? out.warn).call(
-      out,
-      `Upswell before ${keptRevocationsSince} forgets ${count} of a removed key; to keep them there too, an enroller must run: ota-publish rekey`,
-      remedyCommands
-    )
-  }
-  const text = `${draftName(draft)} would end ${count} on nodes before Upswell ${keptRevocationsSince}: ${showHidden(listFirst(older, namedMax))}`
-  throw new DelegatingError('ORPHANS_REVOCATION', text, {
-    hint: `nothing was published; first ${remedies(trustState, next, { entries, claims: [] })}`,
-    forOthers: remedyCommands,
-    facts: { revocations: entries.length }
-  })
-}
-
-async function namesOfOlderNodes(
-  operation: Operation,
-  home: ConnectedHome
-): Promise<readonly string[]> {
-  const session = { ...home, network: null }
-  return (await findOlderNodes(operation, session, null, keptRevocationsSince)) ?? []
 }
 
 /** A merged revoke cannot be repeated by name, so another key must sign that statement. */
@@ -172,7 +114,7 @@ function remedies(trustState: TrustState, next: Trust, lost: Revoked): string {
       .filter(({ body }) => isMerged(body))
       .map(({ id }) => `ota-publish sign ${toShortZ32(id)} --key OTHER --append`)
   ]
-  return `have another enroller run: ${commands.join('; ') || 'ota-publish rekey'}; if the key was stolen, add --drop-revocations`
+  return `have another enroller run: ${commands.join('; ') || 'ota-publish sign REQUEST'}; if the key was stolen, add --drop-revocations`
 }
 
 async function signRepeats(

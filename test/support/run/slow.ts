@@ -10,9 +10,8 @@ export const slowFiles: readonly string[] = [
   'test/e2e/compat/old-launcher.test.ts',
   'test/e2e/compat/private.test.ts',
   'test/e2e/compat/variables.test.ts',
-  // security/access-histories, and the other tests named kept-revocations.
+  // security/access-histories.
   'test/e2e/compat/access-histories.test.ts',
-  'test/e2e/compat/revocations.test.ts',
   // sim/signers and histories/keyless-member.
   'test/e2e/histories/signers.test.ts',
   // fleet/analysis-errors, and the histories of outages.

@@ -21,8 +21,6 @@ import { wipe } from '../../../core/trust/secretbox.ts'
 import { hasKey } from '../../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { countOf, listedIn } from '../../../publisher/drafts/kept-revocations.ts'
-import { deliverRepeats } from '../keep-revocations.ts'
 import { lastTrustOf, withEnrolKey, type EnrolKey } from '../enrol-key.ts'
 import { selectRoleKey } from '../signing-helpers.ts'
 import { withSyncedView, type SyncedView } from '../synced-view.ts'
@@ -44,8 +42,7 @@ async function rekeyHome(
 ): Promise<CommandResult> {
   const { publisher, authority } = home
   const trust = currentTrust(authority.trustState).body
-  const isPrivate = isPrivateNetwork(authority.trustState)
-  if (!isPrivate && (countOf(listedIn(trust)) === 0 || context.args.length > 0)) {
+  if (!isPrivateNetwork(authority.trustState)) {
     throw new OtaError('USAGE', `${escapeText(trust.name)} is not private`, {
       hint: 'make it so with: ota-publish trust propose --private'
     })
@@ -55,13 +52,9 @@ async function rekeyHome(
     added.push(await readLiveInvite(publisher, authority.trustState, path))
   const keyInfo = await selectRoleKey(context, publisher, trust, 'enrol')
   if (context.dryRun) return { data: { dryRun: true } }
-  return await withEnrolKey(context, home, keyInfo, async (key) => {
-    if (isPrivate) return await publishKeyRecord(context, home, view, { ...key, added })
-    if (view.result !== 'offline') await deliverRepeats(context, view)
-    const revocations = countOf(listedIn(trust))
-    const text = `older nodes too keep the ${pluralize(revocations, 'revocation')} of former keys`
-    return context.out.conclude('rekey', { revocations }, text)
-  })
+  return await withEnrolKey(context, home, keyInfo, (key) =>
+    publishKeyRecord(context, home, view, { ...key, added })
+  )
 }
 
 /** Rekeys after a new trust with the keys that signed it, if one of them is an enrol key. */

@@ -247,9 +247,7 @@ given.`,
     synopsis: ['[INVITE...]'],
     description: `Updates who can read a private network's releases, with one enrol key. Run this
 command after you add or remove a signer; "invite" and "revoke" update the readers by themselves.
-If you have just made the network private, pass every invite file that is in use.
-
-In any network, it also repeats the revocations of removed keys for older nodes.`,
+If you have just made the network private, pass every invite file that is in use.`,
     flags: {
       alone: toggle('stay offline; "seed" or "release" publishes it later'),
       ...keyFlags,

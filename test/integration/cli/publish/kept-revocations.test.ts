@@ -36,14 +36,14 @@ class Team extends InProcessSigners {
     }
   }
 
-  /** Who knows that a slot is revoked. Older nodes know it only from a revoke in force. */
+  /** What keeps a slot revoked. */
   async knows(home: string, invite: string, slot: number): Promise<string> {
     const { trustState } = await requireAuthority(openContext(this.person(home).home, {}))
     const file = await readInvite(realDisk(), this.file(invite))
     const options = { pair: nodePair(slot), slot, nowMs: Date.now() }
     const membership = decodeMembership(claimSlot(file, new SeededRandom(1), options))
-    if (checkMembershipTerms(trustState, membership) === null) return 'nobody'
-    return findRevoke(trustState, membership.certificate) ? 'all nodes' : 'new nodes'
+    if (checkMembershipTerms(trustState, membership) === null) return 'nothing'
+    return findRevoke(trustState, membership.certificate) ? 'a revoke' : 'the trust'
   }
 
   async revoked(home: string): Promise<readonly string[]> {
@@ -67,37 +67,39 @@ async function found(t: TestContext): Promise<Team> {
 }
 
 const removal = 'trust revoke b -o file:t2.req'
-const everywhere = ['all nodes', 'all nodes']
+const listed = ['the trust', 'the trust']
 
-test('the key that signs a removal repeats the revocations', slow, async (t) => {
+test('the trust that removes a key keeps its revocations', slow, async (t) => {
   const team = await found(t)
   const said = await team.say('a', `${removal} --alone`)
   t.ok(said.includes('keeps 2 revocations that former keys signed'), said)
-  t.alike(await team.revoked('a'), everywhere)
-  t.is(await team.knows('a', 'web.invite', 2), 'nobody')
+  t.alike(await team.revoked('a'), listed)
+  t.is(await team.knows('a', 'web.invite', 2), 'nothing')
   await team.say('a', 'revoke file:web.invite:3 --key a --alone')
   t.pass('a script may still repeat them')
 })
 
-test('an enroller that signs a request file repeats them too', slow, async (t) => {
-  const team = await found(t)
-  await team.say('r', removal)
-  const answers = await team.sign('t2', 'a')
-  team.share('a', 'r')
-  const said = await team.say('r', `commit file:t2.req ${answers.join(' ')} --alone`)
-  t.absent(said.includes('forgets'), said)
-  t.alike(await team.revoked('r'), everywhere)
-})
+test(
+  'an enroller that signs a request file repeats those that the trust lacks',
+  slow,
+  async (t) => {
+    const team = await found(t)
+    await team.say('r', removal)
+    await team.say('b', 'revoke file:web.invite:5 --alone')
+    team.share('b', 'a')
+    const answers = await team.sign('t2', 'a')
+    team.share('a', 'r')
+    await team.say('r', `commit file:t2.req ${answers.join(' ')} --alone`)
+    t.is(await team.knows('r', 'web.invite', 5), 'a revoke')
+    t.alike(await team.revoked('r'), listed)
+  }
+)
 
-test('without an enrol key, the trust keeps them until an enroller acts', slow, async (t) => {
+test('without an enrol key, the trust keeps them, and so does a later one', slow, async (t) => {
   const team = await found(t)
-  const said = await team.say('r', `${removal} --alone`)
-  t.ok(/forgets 2 revocations .* must run: ota-publish rekey/.test(said), said)
+  await team.say('r', `${removal} --alone`)
   await team.say('r', 'trust propose -o file:t3.req --alone')
-  t.alike(await team.revoked('r'), ['new nodes', 'new nodes'], 'also under a later trust')
-  team.share('r', 'a')
-  await team.say('a', 'rekey --alone')
-  t.alike(await team.revoked('a'), everywhere)
+  t.alike(await team.revoked('r'), listed)
 })
 
 test('a revocation that is newer than the draft stops the commit', slow, async (t) => {
@@ -108,11 +110,11 @@ test('a revocation that is newer than the draft stops the commit', slow, async (
   team.share('b', 'r', 'a')
   const said = await team.say('r', commit, 10)
   const remedy = /ota-publish (revoke \w+:5) .*--key OTHER/.exec(said)?.[1]
-  t.is(await team.knows('r', 'web.invite', 5), 'all nodes', 'nothing has changed')
+  t.is(await team.knows('r', 'web.invite', 5), 'a revoke', 'nothing has changed')
   await team.say('a', `${remedy} --key a --alone`)
   team.share('a', 'r')
   await team.say('r', commit)
-  t.is(await team.knows('r', 'web.invite', 5), 'all nodes')
+  t.is(await team.knows('r', 'web.invite', 5), 'a revoke')
 })
 
 test('a stolen key is removed with its revocations, however many follow', slow, async (t) => {
@@ -125,17 +127,17 @@ test('a stolen key is removed with its revocations, however many follow', slow, 
   await team.say('b', 'revoke file:web.invite --alone')
   team.share('b', 'r')
   await team.must('r', 'commit', 'file:t2.req', ...answers, '--alone')
-  t.alike(await team.revoked('r'), ['nobody', 'nobody'])
-  t.is(await team.knows('r', 'web.invite', 1), 'all nodes', "another key's revocation")
+  t.alike(await team.revoked('r'), ['nothing', 'nothing'])
+  t.is(await team.knows('r', 'web.invite', 1), 'a revoke', "another key's revocation")
 })
 
-test('the successor of a rotated key repeats them, if the key is not stolen', slow, async (t) => {
+test('a rotation keeps them, if the key is not stolen', slow, async (t) => {
   for (const isStolen of [false, true]) {
     const team = await found(t)
     await team.say('r', 'keys new --label c -o file:c.card')
     const flag = isStolen ? ' --drop-revocations' : ''
     await team.say('r', `trust rotate --drop b --add file:c.card -o file:t2.req --alone${flag}`)
-    t.alike(await team.revoked('r'), isStolen ? ['nobody', 'nobody'] : everywhere)
+    t.alike(await team.revoked('r'), isStolen ? ['nothing', 'nothing'] : listed)
   }
 })
 
@@ -147,6 +149,6 @@ test('a trust that is already signed can end the revocations that it lacks', slo
   team.share('b', 'r')
   t.ok((await team.say('r', commit, 10)).includes('add --drop-revocations'))
   await team.say('r', `${commit} --drop-revocations`)
-  t.is(await team.knows('r', 'web.invite', 5), 'nobody')
-  t.alike(await team.revoked('r'), ['new nodes', 'new nodes'], 'those that it lists stay')
+  t.is(await team.knows('r', 'web.invite', 5), 'nothing')
+  t.alike(await team.revoked('r'), listed, 'those that it lists stay')
 })
