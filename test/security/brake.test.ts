@@ -3,6 +3,7 @@ import test from 'brittle'
 import { toHex } from '../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../lib/core/base/units.ts'
 import { Pool } from '../../lib/core/evidence/pool.ts'
+import { inServiceExtension } from '../../lib/core/records/authority/in-service-extension.ts'
 import type { Statement } from '../../lib/core/records/authority/statement.ts'
 import type { Evidence } from '../../lib/core/records/evidence/types.ts'
 import { trustStateWith, brake, forged, applyStatement } from '../support/core/role-evidence.ts'
@@ -132,6 +133,42 @@ test('S104 a key brakes three times in an epoch, a fourth is ignored', (t) => {
     'accepted',
     'another key can still brake'
   )
+})
+
+/** Whether key 1 can brake the fourth release, once it has braked the others and these statements exist. */
+function allowsFourthBrake(...statements: readonly Statement[]): boolean {
+  const pool = new Pool(trustState)
+  const brakes = ids.map((id, index) => brakeBy(1, { release: id, seq: index + 1 }).wire)
+  for (const wire of brakes.slice(0, 3)) pool.offer(wire, nowMs)
+  const later = statements.reduce(applyStatement, trustState)
+  pool.setContext({ trustState: later })
+  pool.offer(brakes[3]!, nowMs + 1)
+  const restarted = new Pool(later)
+  restarted.restore(pool.kept(), nowMs + 2)
+  return restarted.brakes(toHex(ids[3]!), nowMs + HOUR).acts
+}
+
+const stop = (action: 'pause' | 'abort'): Statement =>
+  signControl(network.id, makeControl(network.id, release, { action }))
+
+test('S104 a brake that a pause, an abort or a halt has confirmed is not counted', (t) => {
+  const ext = inServiceExtension({ completed: [], halted: [release] })
+  const afterHalt = signRelease(network.id, makeRelease(network.id, { seq: 5, ext }))
+  t.ok(allowsFourthBrake(stop('abort')))
+  t.ok(allowsFourthBrake(stop('pause'), signResume([idOfStatement(stop('pause'))])))
+  t.ok(allowsFourthBrake(afterHalt))
+  t.absent(allowsFourthBrake(signResume([])), 'a resume overrules a brake')
+})
+
+test('S104 a pause that was lifted allows one more brake, and no endless series', (t) => {
+  const resume = signResume([idOfStatement(stop('pause'))])
+  const pool = new Pool([stop('pause'), resume].reduce(applyStatement, trustState))
+  const days = [0, 1, 2, 3, 4, 5].map((day) => {
+    const atMs = nowMs + day * DAY
+    pool.offer(brakeBy(1, { seq: day + 1, atMs }).wire, atMs)
+    return pool.brakes(hex, atMs + HOUR).acts
+  })
+  t.alike(days, [true, true, true, true, false, false])
 })
 
 test('S104 a brake renewed daily ends after three days', (t) => {

@@ -1,6 +1,7 @@
 import { equal } from '../../core/base/bytes.ts'
 import { OtaError, orNull } from '../../core/base/errors.ts'
 import { SECOND } from '../../core/base/units.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
 import { requireRelease } from '../../publisher/drafts/release.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
@@ -27,20 +28,21 @@ const FIND_MS = 10 * SECOND
 export async function findAdmittedRelease(
   context: CommandContext,
   home: PublisherHome
-): Promise<KnownRelease> {
+): Promise<{ readonly release: KnownRelease; readonly pool: Pool }> {
   const { publisher, authority } = home
   const [arg = ''] = context.args
   const isDone = () =>
     labelledReleases(authority.trustState, arg).length > 0 ||
     orNull(() => resolveReleaseArgument(authority.trustState, arg), 'USAGE') !== null
   const request = { subject: 'releases', isOnline: !context.dryRun || !isDone() } as const
-  const release = await withSyncedView(context, home, request, async (view) => {
+  const { release, pool } = await withSyncedView(context, home, request, async (view) => {
     const withinMs = Math.min(context.timeoutMs ?? FIND_MS, FIND_MS)
     const lookup = { what: 'looking up the release', withinMs, isDone }
     if (view.result === 'synced') await syncUntil(context, { publisher, peer: view.peer }, lookup)
-    return await findNamedRelease(context, home, view)
+    return { release: await findNamedRelease(context, home, view), pool: view.peer.pool }
   })
-  if (authority.trustState.releases.some(({ id }) => equal(id, release.id))) return release
+  if (authority.trustState.releases.some(({ id }) => equal(id, release.id)))
+    return { release, pool }
   throw new OtaError(
     'THRESHOLD_NOT_MET',
     `release ${toShortZ32(release.id)} has no quorum here, so no node runs it`,

@@ -1,6 +1,6 @@
 /** Signs and publishes a decision if this home can, and otherwise says how to. */
 import { resolve } from 'node:path'
-import { OtaError, attempt, errorMessage, isOtaError } from '../../core/base/errors.ts'
+import { OtaError, isOtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import { draftName, type Draft } from '../../publisher/drafts/request.ts'
@@ -16,15 +16,15 @@ import {
 import { loadTrusts, type LoadedDraft } from '../../publisher/operations/sign.ts'
 import { signDraft, candidateKeys } from '../../publisher/drafts/sign.ts'
 import type { Entry } from '../../core/records/authority/statement.ts'
-import { shellJoin } from '../shared/command-hints.ts'
-import type { CommandContext } from '../shared/program.ts'
+import type { CommandContext, CommandResult } from '../shared/program.ts'
 import { rekeyWith } from './commands/rekey.ts'
 import { commitDraft } from './commit-draft.ts'
 import { openHome, syncOpenHome } from './home.ts'
 import { wroteMessage, writeRequest } from './io.ts'
-import { hasTerminal, isAskedToPublish, mayExpectRequestFile } from './publish-intent.ts'
+import { hasTerminal, isAskedToPublish } from './publish-intent.ts'
 import { askHint, readSeedCount } from './signing-helpers.ts'
-import { DelegatingError } from '../../core/base/delegating-error.ts'
+import type { InterimBrake } from './interim-brake.ts'
+import { passphraseExample, shellQuote } from '../../core/base/shell.ts'
 import type { OutputValue } from '../shared/output.ts'
 import { trustWarnings } from '../../publisher/drafts/initial-trust.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -61,6 +61,8 @@ export interface Decision {
   readonly staysOffline?: boolean
   /** Runs once the draft is published. `sign` uses the keys that signed it, which are still open. */
   readonly afterPublish?: (sign: (draft: Draft) => Promise<readonly Entry[]>) => Promise<void>
+  /** Set for a stop. It is called only if others must sign too. */
+  readonly planBrake?: () => Promise<InterimBrake | null>
   /** Describes the draft. */
   readonly result: {
     readonly tag: string
@@ -68,6 +70,8 @@ export interface Decision {
     readonly text: string | readonly string[]
   }
 }
+
+type DecisionData = Decision['result']['data'] & { readonly published: boolean }
 
 /** What this home can do about a draft. */
 interface Plan {
@@ -79,77 +83,76 @@ interface Plan {
   readonly isShort: boolean
 }
 
-/** A script that only drafts a request may have a terminal too, so the first prompt waits only this long. */
+/** An unattended script may have a terminal too, so the first prompt waits only this long. */
 const passphraseWaitMs = 20 * SECOND
 const confirmationWaitMs = MINUTE
 
 /**
  * Describes a draft, and signs it if a flag asks for that, or if a person at a terminal has a key
- * and did not ask for a request file. Throws `THRESHOLD_NOT_MET` only in the first case. The request
- * is written unless this command can publish the draft by itself and no script expects the file.
+ * and did not ask for a request file. A draft that stays unpublished is written as a request. The
+ * result is then `THRESHOLD_NOT_MET`, unless only `-o` was asked for.
  */
 export async function publishDecision(
   context: CommandContext,
   publisher: PublisherContext,
   decision: Decision
-): Promise<{ readonly data: Decision['result']['data'] & { readonly published: boolean } }> {
+): Promise<CommandResult & { readonly data: DecisionData }> {
   const { flags, out } = context
-  const { draft, file, result, staysOffline = false } = decision
+  const { draft, result, staysOffline = false } = decision
   const wait = staysOffline ? 'alone' : readSeedCount(context, 1)
   const plan = await planDecision(context, publisher, draft)
-  const asksSigners = flags.isGiven('ask')
   const isAsked = isAskedToPublish(context)
-  // A script that drafts for several signers expects no prompt.
+  const isForFile = flags.has('output') && !flags.isGiven('ask')
+  const brake = plan.isShort && !isForFile ? ((await decision.planBrake?.()) ?? null) : null
   const mayPrompt =
-    !(plan.isShort && (context.yes || (await context.terminal.isInScript?.()) === true)) &&
-    needsOnlyPassphrases(plan) &&
+    (needsOnlyPassphrases(plan) || brake?.key.isExternal === false) &&
     hasTerminal(context) &&
     (await context.terminal.isInBackground?.()) !== true
-  const needsFile = flags.has('output') || (plan.isShort && !asksSigners) || !(isAsked || mayPrompt)
-  // A file that is only expected must not keep a script in a read-only folder from publishing.
-  const isKept =
-    !needsFile &&
-    !asksSigners &&
-    (await mayExpectRequestFile(context, publisher)) &&
-    !isOtaError(await attempt(() => writeRequest(context, publisher, file, draft)))
-  // The JSON result has always named a request that exists, so the home keeps the last one.
-  const isInHome = !needsFile && !isKept && out.options.json
-  const path = isInHome ? `${publisher.paths.home}/last-request` : (flags.text('output') ?? file)
-  if (needsFile || isInHome) await writeRequest(context, publisher, path, draft)
-  const data = { ...result.data, request: path }
+  const asks =
+    plan.isShort && (flags.isGiven('ask') || (mayPrompt && asksUnbidden(context, decision, plan)))
+  const needsFile = flags.has('output') || (plan.isShort && !asks) || !(isAsked || mayPrompt)
+  const path = flags.text('output') ?? decision.file
+  if (needsFile) await writeRequest(context, publisher, path, draft)
+  const data = { ...result.data, request: needsFile ? path : null }
   out.result(result.tag, data, result.text)
   warnOfTrust(context, plan.loaded)
-  if (needsFile || isKept) out.note(wroteMessage(context, path))
+  if (needsFile) out.note(wroteMessage(context, path))
   if (context.dryRun) return { data: { ...data, published: false } }
   const stored = needsFile && path !== '-' ? { ...plan.stored, file: resolve(path) } : plan.stored
-  const signing = { ...decision, ...plan, stored, path, wait }
+  const signing = { ...decision, ...plan, stored, path, wait, asks, brake }
   let rest: OpenRequest | null = stored.request
   if (isAsked) rest = await signAndPublish(context, signing)
   else if (mayPrompt) rest = await publishIfAnswered(context, signing)
   if (rest === null) return { data: { ...data, published: true } }
-  if (isAsked) {
-    const count = describeCount(progressOf(plan.trustState, rest))
-    throw new DelegatingError(
-      'THRESHOLD_NOT_MET',
-      `${draftName(draft)} is not published yet: it has ${count}`,
-      {
-        hint: nextSteps(signing, rest),
-        forOthers: ['sign'],
-        facts: { request: path }
-      }
-    )
-  }
-  if (!needsFile && !isKept) {
+  if (!needsFile) {
     await writeRequest(context, publisher, path, draft)
     out.note(wroteMessage(context, path))
   }
-  out.warn(`nothing is published yet; ${nextSteps(signing, rest)}`, plan.isShort ? ['sign'] : [])
-  if (needsOnlyPassphrases(plan) && !flags.has('output')) {
-    if (!plan.isShort)
-      out.note('with a terminal, or --yes and --passphrase-fd N, this command does both')
-    else if (!mayPrompt) out.note('with --key LABEL, this command also adds your own signature')
+  const unpublished = { ...data, request: path, published: false }
+  const isUnsigned = !isAsked && !isForFile && needsOnlyPassphrases(plan)
+  const steps = nextSteps(signing, rest)
+  const forOthers = plan.isShort ? ['sign'] : []
+  if (isForFile && !isAsked) {
+    out.warn(`nothing is published yet; ${steps}`, forOthers)
+    return { data: unpublished }
   }
-  return { data: { ...data, published: false } }
+  if (brake?.isPending === true) out.warn('nothing has stopped the rollout yet')
+  const count = describeCount(progressOf(plan.trustState, rest))
+  const repeat = `to sign without a terminal, add --yes ${passphraseExample}; or `
+  return {
+    data: unpublished,
+    code: 'THRESHOLD_NOT_MET',
+    message: `${draftName(draft)} is not published yet: it has ${count}`,
+    hint: isUnsigned && rest === stored.request ? repeat + steps : steps,
+    forOthers
+  }
+}
+
+/** A stop is urgent, so a signer who types it goes on to ask the others. A script gets its file. */
+function asksUnbidden({ flags }: CommandContext, { planBrake }: Decision, { jobs }: Plan): boolean {
+  const isSigner = jobs.some(({ keys }) => keys.length > 0)
+  const isScripted = flags.isGiven('passphrase-fd') || flags.isGiven('alone')
+  return planBrake !== undefined && isSigner && !isScripted
 }
 
 /** Whether the keys of this home are enough for a draft, and need only their passphrases. */
@@ -191,7 +194,7 @@ function warnOfTrust(context: CommandContext, { draft: { body }, trustState }: L
   if (trustState !== null) warnOfTrustChange(context, trustState, body.trust)
 }
 
-/** Leaves the request unsigned if nobody answers the first prompt, or if its author only drafts it. */
+/** Leaves the request unsigned if nobody answers the first prompt. */
 async function publishIfAnswered(
   context: CommandContext,
   signing: Signing
@@ -200,9 +203,7 @@ async function publishIfAnswered(
   try {
     return await signAndPublish(timed.context, signing)
   } catch (error) {
-    const isUnanswered = !timed.isAnswered() && isOtaError(error, 'TIMEOUT')
-    if (!isUnanswered && !(signing.isShort && isOtaError(error))) throw error
-    if (!isUnanswered) context.out.warn(`the request lacks your signature: ${errorMessage(error)}`)
+    if (timed.isAnswered() || !isOtaError(error, 'TIMEOUT')) throw error
     return signing.stored.request
   }
 }
@@ -232,6 +233,9 @@ interface Signing extends Decision, Plan {
   /** The request file. */
   readonly path: string
   readonly wait: 'alone' | number
+  /** Whether it waits for the other signers. */
+  readonly asks: boolean
+  readonly brake: InterimBrake | null
 }
 
 /** Returns null once the draft is published, and otherwise the request that others must sign. */
@@ -239,11 +243,13 @@ async function signAndPublish(
   context: CommandContext,
   signing: Signing
 ): Promise<OpenRequest | null> {
-  const { draft, loaded, trustState, stored, jobs, isShort, subject, path, wait } = signing
+  const { draft, loaded, trustState, stored, jobs, isShort, subject, path, wait, asks, brake } =
+    signing
   const { publisher } = loaded
-  const asks = isShort && context.flags.isGiven('ask')
-  if (!(await context.confirm(`${isShort && !asks ? 'sign' : 'sign and publish'} ${subject}?`)))
+  const question = `${isShort && !asks ? 'sign' : 'sign and publish'} ${subject}?`
+  if (!(await context.confirm(brake === null ? question : `${brake.action}, then ${question}`)))
     throw new OtaError('USAGE', 'nothing was published')
+  await brake?.apply(context)
   const needsPeer = wait !== 'alone' && !isUrgent(draft)
   const checks =
     needsPeer && !isShort
@@ -320,7 +326,7 @@ async function planSecondSync(
 }
 
 function nextSteps({ path, trustState, isShort }: Signing, request: OpenRequest): string {
-  const file = path === '-' ? 'REQ' : shellJoin([path])
+  const file = path === '-' ? 'REQ' : shellQuote(path)
   const steps = `run: ota-publish sign ${file}; then run: ota-publish commit ${file} SIG...`
   if (!isShort) return steps
   return `have ${describeAwaited(progressOf(trustState, request))} ${steps}; ${askHint}`

@@ -1,5 +1,6 @@
 /** Builds the command lines shown in hints, so that they can be pasted into a shell. */
 
+import { shellJoin } from '../../core/base/shell.ts'
 import { splitAtTerminator, type FlagTable } from './flag-spec.ts'
 
 /** Flags that select the home. */
@@ -76,16 +77,4 @@ export function withoutFlags(args: readonly string[], flags: readonly string[]):
     else if (arg === flag) index++
   }
   return remaining
-}
-
-/** Joins arguments into a shell command line. */
-export function shellJoin(args: readonly string[], platform = process.platform): string {
-  return args.map((arg) => shellQuote(arg, platform)).join(' ')
-}
-
-function shellQuote(arg: string, platform: NodeJS.Platform): string {
-  // Only double quotes work in both cmd and PowerShell.
-  if (platform === 'win32')
-    return /^[\w./\\:+-]+$/.test(arg) ? arg : `"${arg.replaceAll('"', '""')}"`
-  return /^[\w./:@%+=,-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`
 }

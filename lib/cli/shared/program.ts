@@ -8,6 +8,7 @@ import { commandPage, dailyPage, overviewPage, wrapHelp, type CommandHelp } from
 import { createHintCompleter } from './command-hints.ts'
 import { Output, type OutputStream, type OutputValue } from './output.ts'
 import { askSecret, askConfirmation, type InputStream } from './prompt.ts'
+import { passphraseExample } from '../../core/base/shell.ts'
 import { suggest } from '../../core/base/suggest.ts'
 import { commandsForOthers } from '../../core/base/delegating-error.ts'
 
@@ -22,8 +23,6 @@ export interface Terminal {
   readonly signal: AbortSignal
   /** Whether another job has the terminal, so that a prompt would suspend this process. */
   readonly isInBackground?: () => Promise<boolean>
-  /** Whether a script runs the command, although it may have a terminal. */
-  readonly isInScript?: () => Promise<boolean>
   /** Opens the terminal's keyboard, for a command whose standard input is a pipe. */
   readonly openKeyboard?: () => Promise<InputStream | null>
 }
@@ -57,7 +56,11 @@ export interface CommandResult {
   readonly code?: Code
   /** The exit code of another program, which this one passes on. */
   readonly exit?: number
+  /** Describes the failure, or what a dry run would do. */
   readonly message?: string
+  readonly hint?: string
+  /** The commands in `hint` that are for another person or machine. */
+  readonly forOthers?: readonly string[]
 }
 
 /** The allowed number of positional arguments, and their description for errors. */
@@ -123,8 +126,13 @@ export async function runProgram(program: Program, terminal: Terminal): Promise<
       const { name, version } = program
       return finish(out, out.conclude('version', { version }, `${name} ${version}`))
     }
-    const outcome = await invocation.command.run(createContext(program, invocation, terminal, out))
-    return terminal.signal.aborted ? reportSignal(out, terminal.signal) : finish(out, outcome ?? {})
+    const context = createContext(program, invocation, terminal, out)
+    const outcome = (await invocation.command.run(context)) ?? {}
+    if (terminal.signal.aborted) return reportSignal(out, terminal.signal)
+    const { code, message } = outcome
+    if (context.dryRun && code === undefined && message !== undefined && !out.options.json)
+      out.result('dry-run', {}, message)
+    return finish(out, outcome)
   } catch (error) {
     if (terminal.signal.aborted) return reportSignal(out, terminal.signal)
     return reportError(out, await withRemedy(error))
@@ -280,7 +288,7 @@ function createPrompts(
     secret: async (question, flag, patienceMs) => {
       if (terminal.stdin.isTTY !== true) {
         throw new OtaError('USAGE', 'a passphrase is needed and there is no terminal', {
-          hint: `pass it on a file descriptor with --${flag} N, for example: --${flag} 3 3<FILE`
+          hint: `pass it on a file descriptor with --${flag} N, for example: ${passphraseExample}`
         })
       }
       out.clear()
@@ -313,8 +321,8 @@ function finish(out: Output, outcome: CommandResult): number {
   const exit = code === null ? 0 : EXIT[code]
   if (outcome.exit !== undefined) return outcome.exit
   const message = outcome.message ?? (code === null ? 'done' : '')
-  const data = outcome.data ?? {}
-  out.end({ ok: code === null, code, exit, message, hint: null, data })
+  const { data, hint = null, forOthers } = outcome
+  out.end({ ok: code === null, code, exit, message, hint, data: data ?? {} }, forOthers)
   return exit
 }
 

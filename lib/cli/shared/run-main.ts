@@ -39,7 +39,6 @@ export async function runMain(program: Program, graceMs = GRACE_MS): Promise<voi
     stderr: process.stderr,
     signal: stop.signal,
     isInBackground: async () => (await import('../../host/system/proc.ts')).isInBackground(),
-    isInScript: async () => (await import('../../host/system/proc.ts')).isInScript(),
     openKeyboard: async () =>
       (await import('../../host/system/controlling-terminal.ts')).openControllingTerminal()
   })

@@ -110,7 +110,7 @@ export class Pool implements EvidencePool, PoolView {
     this.#eraCensus = new CensusStore(trustState.network, tenMinutes)
     this.trials = new ChangeTrials(trustState)
     this.#verify = options.verify ?? verifyEvidence
-    this.#roles = new RoleEvidence(trustState, this.#verify)
+    this.#roles = new RoleEvidence(trustState, this.#verify, (hex) => this.hasHaltVerdict(hex))
     this.#rollouts = new ReportStore(trustState, ({ hex, key }) => this.#member(hex, key))
   }
 
@@ -266,6 +266,10 @@ export class Pool implements EvidencePool, PoolView {
     return this.#rollouts.get(hex)?.verdicts.finals() ?? noFinalVerdicts
   }
 
+  hasHaltVerdict(hex: string): boolean {
+    return this.finalVerdicts(hex).halted.some(({ key }) => this.memberOf(key) !== null)
+  }
+
   get presence(): PresenceView {
     return this.#presence.all
   }
@@ -402,9 +406,10 @@ export class Pool implements EvidencePool, PoolView {
       records,
       this.#trustState.network
     )
-    this.#roles.restore(others, nowMs)
     for (const wire of [...memberships, ...results]) this.offer(wire, nowMs)
     for (const verdict of verdicts) this.#addVerdict(verdict)
+    // Last, because a verdict can confirm a brake.
+    this.#roles.restore(others, nowMs)
   }
 
   #addVerdict(evidence: Evidence): OfferResult {

@@ -96,26 +96,9 @@ export function readStat(pid: Pid): ProcessStat | null {
 
 /** Whether this process has a terminal that another process group holds. False without `/proc`. */
 export function isInBackground(): boolean {
-  const { group, foreground } = ownProcessGroups()
-  return foreground > 0 && foreground !== group
-}
-
-/**
- * Whether a script may have started this process. An interactive shell gives each command a process
- * group of its own within the shell's session. A script shares its group, and a program that provides
- * a terminal, such as `ssh -t`, starts a new session. True without `/proc`.
- */
-export function isInScript(): boolean {
-  const { group, session } = ownProcessGroups()
-  return group !== process.pid || session === process.pid
-}
-
-function ownProcessGroups(): Readonly<Record<'group' | 'session' | 'foreground', number>> {
   const text = readProc('self/stat')
-  const [, , group = -1, session = -1, , foreground = -1] = text
-    .slice(text.lastIndexOf(')') + 2)
-    .split(' ')
-  return { group: Number(group), session: Number(session), foreground: Number(foreground) }
+  const [, , group, , , foreground] = text.slice(text.lastIndexOf(')') + 2).split(' ')
+  return Number(foreground) > 0 && foreground !== group
 }
 
 /** The `startTime` of a process; null unless it is running. */

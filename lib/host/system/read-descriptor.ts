@@ -3,6 +3,7 @@ import { promisify } from 'node:util'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { alloc, concat, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
+import { passphraseExample } from '../../core/base/shell.ts'
 import { errnoOf } from './system-errors.ts'
 
 const readFd = promisify(read)
@@ -44,7 +45,7 @@ async function readPart(fd: number): Promise<Bytes> {
       if (errno === 'EOF') return alloc(0)
       if (errno !== 'EAGAIN') {
         throw new OtaError('USAGE', `descriptor ${fd} cannot be read`, {
-          hint: `open it in the shell: ${fd}<FILE`,
+          hint: `open it in the shell, as in ${fd}<FILE; npx and npm pass on only descriptor 0, so there use: ${passphraseExample}`,
           cause
         })
       }

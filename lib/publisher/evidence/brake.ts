@@ -1,18 +1,22 @@
 /** Validates and drafts brakes, which let one key stop a rollout temporarily. */
-import { alloc, equal, fromText, type Bytes } from '../../core/base/bytes.ts'
+import { alloc, equal, fromText } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
 import type { Brake, EvidenceDraft } from '../../core/records/evidence/types.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
-import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
+import {
+  brakesPerEpoch,
+  withinQuota,
+  type QuotaFacts
+} from '../../core/evidence/roles/brake-quota.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { isLifted, resumeNumber } from '../../core/trust/queries/release-permission.ts'
 import type { EvidenceJournalEntry } from './journal.ts'
 import { normalizeNote } from '../../core/base/user-text.ts'
 
-const NOTE_BYTES_MAX = 96
-/** Maximum brakes per key and epoch. */
-const PER_EPOCH = 3
+const noteBytesMax = 96
 
 export interface BrakeRequest {
   readonly reason: Brake['reason']
@@ -32,8 +36,8 @@ export function parseReason(text: string): Pick<BrakeRequest, 'reason' | 'note'>
   const note = normalizeNote(prefix === undefined ? text : text.slice(prefix.length + 1)).trim()
   const size = fromText(note).byteLength
   if (size === 0) throw new OtaError('USAGE', '--reason is empty')
-  if (size > NOTE_BYTES_MAX) {
-    throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${NOTE_BYTES_MAX}`)
+  if (size > noteBytesMax) {
+    throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${noteBytesMax}`)
   }
   return { reason: prefix ?? 'other', note }
 }
@@ -47,15 +51,26 @@ export function checkBrakeTime(forMs: number): void {
 }
 
 /**
- * Rejects brakes that nodes would ignore: a key's second active brake on a release, or its fourth
- * in the epoch.
+ * Rejects brakes that nodes would ignore: a key's second active brake on a release, or one beyond
+ * its quota. Returns how many brakes the key has signed in the epoch.
  */
 export function checkBrakeLimits(
   journal: readonly EvidenceJournalEntry[],
-  { network, release, nowMs }: { network: Bytes; release: KnownRelease; nowMs: number }
-): void {
-  const brakes = journal.filter((entry) => entry.kind === 'brake' && equal(entry.network, network))
-  const live = brakes.find((entry) => equal(entry.release, release.id) && entry.untilMs > nowMs)
+  { release, nowMs, ...facts }: QuotaFacts & { release: KnownRelease; nowMs: number }
+): number {
+  const { trustState } = facts
+  const { epoch } = release.body
+  // Nodes drop a brake together with its release.
+  const brakes = journal.filter(
+    (entry) =>
+      entry.kind === 'brake' &&
+      entry.epoch === epoch &&
+      findHeldRelease(trustState, entry.release) !== null
+  )
+  const live = brakes.find(
+    (entry) =>
+      equal(entry.release, release.id) && entry.untilMs > nowMs && !isLifted(trustState, entry.id)
+  )
   if (live !== undefined) {
     const minutesLeft = Math.ceil((live.untilMs - nowMs) / MINUTE)
     const remaining =
@@ -68,15 +83,14 @@ export function checkBrakeLimits(
       }
     )
   }
-  const { epoch } = release.body
-  const used = brakes.filter((entry) => entry.epoch === epoch).length
-  if (used < PER_EPOCH) return
+  const next = { release: release.id, epoch }
+  if (withinQuota([...brakes, next], facts).includes(next)) return brakes.length
   throw new OtaError(
     'CONTROL_OUT_OF_BOUNDS',
-    `this key has braked ${used} times in epoch ${epoch}, the maximum for one key`,
+    `this key has braked ${brakesPerEpoch} times in epoch ${epoch} without a pause, an abort or a halt to confirm it, which is the maximum`,
     {
       hint: `use another brake key, or a quorum: ota-publish pause ${toShortZ32(release.id)}`,
-      facts: { have: used, max: PER_EPOCH }
+      facts: { have: brakesPerEpoch, max: brakesPerEpoch }
     }
   )
 }

@@ -33,13 +33,21 @@ interface SignOptions {
 export async function signBrake(
   publisher: PublisherContext,
   trustState: TrustState,
-  { release, request }: { readonly release: KnownRelease; readonly request: BrakeRequest },
+  {
+    release,
+    request,
+    hasHaltVerdict = () => false
+  }: {
+    readonly release: KnownRelease
+    readonly request: BrakeRequest
+    readonly hasHaltVerdict?: (hex: string) => boolean
+  },
   options: SignOptions
 ): Promise<Evidence> {
   const { network } = trustState
   const entry = { kind: 'brake', network, release, forMs: request.forMs } as const
   return await signJournalled(publisher, entry, options, (seq, journal) => {
-    checkBrakeLimits(journal, { network, release, nowMs: options.nowMs })
+    checkBrakeLimits(journal, { trustState, hasHaltVerdict, release, nowMs: options.nowMs })
     return draftBrake(trustState, release, { request, seq })
   })
 }

@@ -186,7 +186,7 @@ async function play(machine: Container, { folder, log }: CaseContext): Promise<v
   )
   await operator.type('sudo ota-node apply')
   await operator.untilServing('2.0.0')
-  const answer = await operator.type('sudo ota-node rollback --accept-loss')
+  const answer = await operator.type('sudo ota-node rollback --accept-loss; test $? = 20')
   assert.match(answer, /restore the data from a backup now/)
   await operator.restore((await operator.backups()).at(-1), '1.1.1')
   assert.equal(await operator.tip(), tip)

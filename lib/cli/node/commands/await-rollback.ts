@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { orNull, OtaError } from '../../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { StatusView } from '../../../daemon/node/views/views.ts'
-import type { CommandContext } from '../../shared/program.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { askDaemon } from '../paths.ts'
 
 const pollMs = 250
@@ -30,17 +30,36 @@ interface Rollback {
   readonly acceptsLoss?: boolean
   /** The node knows that it will not start. */
   readonly needsRestore?: boolean
+  readonly isHookRunning?: boolean
 }
 
-const warnings = {
-  ongoing: 'the rollback is still going on; see: ota-node status',
-  'awaits-restore':
-    'the previous version does not start, so no app serves; if the rejected version has converted the data, stop the node and restore the data from a backup now; otherwise see: ota-node why'
-}
+const failures = {
+  ongoing: {
+    code: 'TIMEOUT',
+    message: 'the rollback has not finished, and goes on without this command',
+    hint: 'to follow it, run: ota-node status'
+  },
+  'after-hook': {
+    code: 'TIMEOUT',
+    message: 'the rollback begins once the running hook has ended',
+    hint: 'to follow it, run: ota-node status'
+  },
+  'awaits-restore': {
+    code: 'APP_DOWN',
+    message: 'the previous version does not start, so no app serves',
+    hint: 'if the rejected version has converted the data, stop the node and restore the data from a backup now; otherwise see: ota-node why'
+  }
+} as const
 
-export async function awaitRollback(context: CommandContext, rollback: Rollback): Promise<void> {
-  // A hook must not wait for the node that waits for it. An older daemon does not report its hooks.
-  if (context.terminal.env['OTA_OP'] !== undefined) return
+/** Returns the failure to exit with, or null once the previous version serves. */
+export async function awaitRollback(
+  context: CommandContext,
+  rollback: Rollback
+): Promise<CommandResult | null> {
+  // A hook must not wait for the node that waits for it.
+  if (context.terminal.env['OTA_OP'] !== undefined) return null
+  // The hook may have called this command through a program that clears the environment.
+  if (rollback.isHookRunning === true) return failures['after-hook']
   const startMs = performance.now()
   const result = await watchRollback(rollback, {
     read: () => orNull(() => askDaemon<Progress>(context, '/status')),
@@ -52,25 +71,27 @@ export async function awaitRollback(context: CommandContext, rollback: Rollback)
     },
     limitMs: context.timeoutMs ?? defaultLimitMs
   })
-  if (result !== 'done') context.out.warnOnStderr(warnings[result])
+  return result === 'done' ? null : failures[result]
 }
 
 /** `ongoing` is the result at the time limit. Throws `TAKE_BACK_FAILED` if the rollback fails. */
 export async function watchRollback(
   { from, acceptsLoss = false, needsRestore = false }: Rollback,
   watch: RollbackWatch
-): Promise<'done' | keyof typeof warnings> {
+): Promise<'done' | 'ongoing' | 'awaits-restore'> {
   const endMs = watch.nowMs() + watch.limitMs
   let failedMs = Infinity
-  for (;;) {
+  for (; ; await watch.pause()) {
     const status = await watch.read()
-    // The rollback of a self-update replaces the daemon that was asked.
-    if (status === null || (status.state !== 'back' && status.state !== 'stuck')) return 'done'
+    const nowMs = watch.nowMs()
+    // The daemon may have crashed, or the rollback of a self-update is replacing it.
+    if (status === null && nowMs < endMs) continue
+    if (status === null) return 'ongoing'
+    if (status.state !== 'back' && status.state !== 'stuck') return 'done'
     const isSwitched = status.running?.release !== from
     const isRejectedGone = status.state === 'stuck' || (status.app?.pid ?? null) === null
     // On converted data, the previous version may hang for all of its start timeout.
-    if (needsRestore && isSwitched && isRejectedGone) return 'done'
-    const nowMs = watch.nowMs()
+    if (needsRestore && isSwitched && isRejectedGone) return 'awaits-restore'
     if (status.state === 'stuck') failedMs = Math.min(failedMs, nowMs)
     const isStarting = status.app?.health === 'starting' && status.app.restarts === 0
     if (
@@ -81,7 +102,6 @@ export async function watchRollback(
       throw rollbackFailure(from, status)
     }
     if (nowMs >= endMs) return 'ongoing'
-    await watch.pause()
   }
 }
 

@@ -100,14 +100,19 @@ export async function sendCommand(
     ...limit
   } as const
   const response = await askDaemon<CommandResponse>(context, request)
-  const { from, isHookRunning, needsRestore = false } = response
-  if (name === 'rollback' && from !== undefined && isHookRunning !== true) {
+  const { from } = response
+  const { out } = context
+  let failure: CommandResult | null = null
+  if (name === 'rollback' && from !== undefined) {
     const { awaitRollback } = await import('./await-rollback.ts')
-    await awaitRollback(context, { from, needsRestore, acceptsLoss: 'accept-loss' in args })
+    failure = await awaitRollback(context, {
+      ...response,
+      from,
+      acceptsLoss: 'accept-loss' in args
+    })
   }
-  return context.out.conclude(
-    name,
-    response,
-    context.out.completeHints(escapeText(response.message))
-  )
+  return {
+    ...out.conclude(name, response, out.completeHints(escapeText(response.message))),
+    ...failure
+  }
 }

@@ -156,14 +156,15 @@ the tally.`,
     })
   }),
   daemonCommand('rollback', {
-    description: 'Rolls back to the previous version and blocks the current one.',
+    description: `Rolls back to the previous version and blocks the current one. Waits until that
+version serves; exits with 22 if it does not start, and with 75 at --timeout, by default 15m.`,
     flags: {
       to: option('RELEASE', 'fail unless RELEASE is the previous version'),
       'accept-loss':
         toggle(`if the previous version cannot read the app's current data, return to the data from
         before the migration; the newer data stays on disk, unused. If the app has converted its own
-        data, only the program goes back, and you must restore a backup; the command then exits with 0 even
-        though that program does not start yet`),
+        data, only the program goes back, and you must restore a backup; the command then exits with 20,
+        since no app runs until you have`),
       force: overrideGuard
     },
     args: ({ flags }) => ({

@@ -1,4 +1,4 @@
-import type { Bytes } from '../../../core/base/bytes.ts'
+import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { DAY } from '../../../core/base/units.ts'
 import { ROLE } from '../../../core/records/authority/roles.ts'
@@ -9,7 +9,12 @@ import {
   checkAttestIntent,
   type BuildComparison
 } from '../../../publisher/evidence/attest.ts'
-import { checkBrakeTime, parseReason, checkBrakeLimits } from '../../../publisher/evidence/brake.ts'
+import {
+  checkBrakeTime,
+  parseReason,
+  checkBrakeLimits,
+  type BrakeRequest
+} from '../../../publisher/evidence/brake.ts'
 import { signAttest, signBrake } from '../../../publisher/evidence/sign.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
 import { wipeKey, type SigningKey } from '../../../publisher/keys/key-store.ts'
@@ -28,6 +33,9 @@ import { thisPlatform } from '../../../publisher/pack/platform.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
 import { openHome } from '../home.ts'
+import type { Pool } from '../../../core/evidence/pool.ts'
+import { brakesPerEpoch } from '../../../core/evidence/roles/brake-quota.ts'
+import type { Trust } from '../../../core/records/authority/trust.ts'
 import { roleMembers } from '../../../core/trust/state/quorum.ts'
 
 const REACH_MAX = 8
@@ -42,30 +50,100 @@ export async function brake(context: CommandContext): Promise<CommandResult> {
   const request = { ...parseReason(flags.required('reason')), forMs: flags.duration('for') ?? DAY }
   checkBrakeTime(request.forMs)
   const delivery = readDeliveryOptions(context)
-  const release = await findAdmittedRelease(context, home)
-  const { trustState } = authority
-  const trust = currentTrust(trustState).body
+  const { release, pool } = await findAdmittedRelease(context, home)
+  const trust = currentTrust(authority.trustState).body
   const keyInfo = await selectRoleKey(context, publisher, trust, 'brake')
-  const { label } = keyInfo
-  const { network } = trustState
-  const nowMs = publisher.clock.wallMs()
-  checkBrakeLimits(await readEvidenceJournal(publisher, label), { network, release, nowMs })
-  const need = trust.roles.find(({ role }) => role === ROLE.brake)?.threshold ?? 1
-  const forText = formatDuration(request.forMs)
-  const data = { release: release.id, key: label, ...request, need }
-  if (context.dryRun) return { data: { ...data, dryRun: true } }
+  const order = { release, request, pool, delivery }
+  await checkBrake(home, keyInfo, order)
   const subject = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
-  await confirmSigning(context, `brake ${subject} for ${forText} on every node?`)
+  const action = `brake ${subject} for ${formatDuration(request.forMs)} on every node`
+  if (context.dryRun)
+    return {
+      data: { ...brakeData(trust, keyInfo, order), dryRun: true },
+      message: `would ${action}`
+    }
+  await confirmSigning(context, `${action}?`)
   const key = await openRoleKey(context, publisher, keyInfo)
+  try {
+    return await publishBrake(context, home, key, order)
+  } finally {
+    wipeKey(key)
+  }
+}
+
+export interface BrakeOrder {
+  readonly release: KnownRelease
+  readonly request: BrakeRequest
+  /** The evidence from the command's sync. */
+  readonly pool: Pool
+  readonly delivery: DeliveryOptions
+}
+
+/** Throws and returns as `checkBrakeLimits` does, without opening the key. */
+export async function checkBrake(
+  { publisher, authority: { trustState } }: PublisherHome,
+  { label }: Pick<SigningKey, 'label'>,
+  { release, pool }: BrakeOrder
+): Promise<number> {
+  return checkBrakeLimits(await readEvidenceJournal(publisher, label), {
+    trustState,
+    hasHaltVerdict: (hex) => pool.hasHaltVerdict(hex),
+    release,
+    nowMs: publisher.clock.wallMs()
+  })
+}
+
+/** Signs and delivers a brake. The result is `THRESHOLD_NOT_MET` while it needs further keys. */
+export async function publishBrake(
+  context: CommandContext,
+  home: PublisherHome,
+  key: SigningKey,
+  order: BrakeOrder
+): Promise<CommandResult> {
+  const { out } = context
+  const { publisher, authority } = home
+  const { release, request, pool, delivery } = order
+  const trust = currentTrust(authority.trustState).body
+  if ((await checkBrake(home, key, order)) >= brakesPerEpoch)
+    out.warn(
+      `nodes with Upswell 0.33.0 or older honour only a key's first ${brakesPerEpoch} brakes, and may ignore this one`
+    )
+  const brakeOf = { release, request, hasHaltVerdict: (hex: string) => pool.hasHaltVerdict(hex) }
   const { id, peers } = await signAndPublish(context, home, {
-    key,
     delivery,
     feeds: false,
-    sign: (now) => signBrake(publisher, trustState, { release, request }, { key, nowMs: now })
+    sign: (nowMs) => signBrake(publisher, authority.trustState, brakeOf, { key, nowMs })
   })
-  const pending = need === 1 ? '' : `; takes effect once ${need} brake keys have signed`
-  const text = `brake ${out.id(id)} by ${label}: ${subject} is blocked for ${forText}${pending}`
-  return out.conclude('brake', { ...data, brake: id, peers }, [text, deliveryMessage(peers)])
+  const data = { ...brakeData(trust, key, order), brake: id, peers }
+  const { live } = pool.brakes(toHex(release.id), publisher.clock.wallMs())
+  const have = 1 + live.filter((other) => !equal(other.key, key.key)).length
+  const subject = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
+  const forText = formatDuration(request.forMs)
+  const state =
+    have < data.need
+      ? `is not blocked until ${data.need} brake keys have signed; this one counts for ${forText}`
+      : `is blocked for ${forText}`
+  out.result('brake', data, [
+    `brake ${out.id(id)} by ${key.label}: ${subject} ${state}`,
+    deliveryMessage(peers)
+  ])
+  if (have >= data.need) return { data }
+  return {
+    data,
+    code: 'THRESHOLD_NOT_MET',
+    message: `the brake has ${have} of ${data.need} signatures, so the rollout goes on`,
+    hint: `have another holder of a brake key run: ota-publish brake ${out.id(release.id)} --reason TEXT`,
+    forOthers: ['brake']
+  }
+}
+
+function brakeData(
+  trust: Trust,
+  { label }: Pick<SigningKey, 'label'>,
+  { release, request }: BrakeOrder
+) {
+  const need = trust.roles.find(({ role }) => role === ROLE.brake)?.threshold ?? 1
+  return { release: release.id, key: label, ...request, need }
 }
 
 /** `attest`: publishes the digest a builder obtained for a release. */
@@ -76,7 +154,7 @@ export async function attest(context: CommandContext): Promise<CommandResult> {
   checkBuildFlags(context)
   const dispute = flags.has('dispute')
   const delivery = readDeliveryOptions(context)
-  const release = await findAdmittedRelease(context, home)
+  const { release } = await findAdmittedRelease(context, home)
   const { trustState } = authority
   const trust = currentTrust(trustState).body
   const keyInfo = await selectRoleKey(context, publisher, trust, 'build')
@@ -96,8 +174,11 @@ export async function attest(context: CommandContext): Promise<CommandResult> {
     equal: compared.isEqual,
     recipe: compared.recipe ?? null
   }
-  if (context.dryRun) return { data: { ...data, dryRun: true } }
   const subject = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
+  if (context.dryRun) {
+    const message = `would ${compared.isEqual ? 'attest' : 'dispute'} ${subject} for ${artifact.platform}`
+    return { data: { ...data, dryRun: true }, message }
+  }
   if (dispute) await confirmSigning(context, `dispute ${subject} and block its installation?`)
   const key = await openRoleKey(context, publisher, keyInfo)
   const { id, peers, appended } = await signAndPublish(context, home, {
@@ -159,14 +240,15 @@ async function compareLocalBuild(
 }
 
 interface PublishRequest {
-  readonly key: Pick<SigningKey, 'drawSecret'>
+  /** It is wiped as soon as it has signed. */
+  readonly key?: Pick<SigningKey, 'drawSecret'>
   readonly delivery: DeliveryOptions
   /** Whether to also append the evidence to the local feeds. */
   readonly feeds: boolean
   readonly sign: (nowMs: number) => Promise<Evidence>
 }
 
-/** Connects, signs, wipes the key, then waits until peers have the evidence. */
+/** Connects, signs, then waits until peers have the evidence. */
 export async function signAndPublish(
   context: CommandContext,
   home: PublisherHome,
@@ -179,7 +261,7 @@ export async function signAndPublish(
       { ...(await onlineUnlessAlone(context, home)), feeds },
       async (peer) => {
         const evidence = await sign(publisher.clock.wallMs())
-        wipeKey(key)
+        if (key) wipeKey(key)
         const id = evidenceId(evidence)
         const subject = `${evidence.body.tag} ${toShortZ32(id)}`
         const sinceSteadyMs = publisher.clock.steadyMs()
@@ -193,7 +275,7 @@ export async function signAndPublish(
       }
     )
   } finally {
-    wipeKey(key)
+    if (key) wipeKey(key)
   }
 }
 

@@ -1,6 +1,6 @@
 /** The `pause`, `abort`, `widen`, `resume` and `retire` commands. */
 import { isWidenedToAll } from '../../../core/trust/queries/release-permission.ts'
-import { fromText, type Bytes } from '../../../core/base/bytes.ts'
+import { equal, fromText, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
@@ -23,6 +23,7 @@ import { parseFloor } from '../../../publisher/operations/propose.ts'
 import { normalizeNote } from '../../../core/base/user-text.ts'
 import { findControlledRelease } from '../find-release.ts'
 import { publishDecision, type Decision } from '../publish-draft.ts'
+import { planInterimBrake } from '../interim-brake.ts'
 import { openHome, openSyncedHome } from '../home.ts'
 import { syncBeforeDecision } from '../publish-intent.ts'
 import { withSyncedView } from '../synced-view.ts'
@@ -134,8 +135,8 @@ async function control(
   const { out, flags } = context
   const home = await openHome(context)
   const { publisher, authority } = home
-  const needsFleet = wanted === 'resume' || wanted === 'widen'
-  const asked = { ...syncBeforeDecision(context, 'releases'), needsFleet }
+  const stop = wanted === 'abort' || wanted === 'pause' ? wanted : null
+  const asked = { ...syncBeforeDecision(context, 'releases'), needsFleet: stop === null }
   const found = await withSyncedView(context, home, asked, async (view) => ({
     release: await findControlledRelease(context, home, view, wanted),
     pool: view.peer.pool,
@@ -147,21 +148,23 @@ async function control(
   const acceptsOutput = wanted === 'widen' && isStoppedByOutput(trustState, release.id, found)
   const action = acceptsOutput ? 'resume' : wanted
   const acceptsGuesses = action === 'widen' && hasOpenQuestion(release.id, found)
-  const isResume = wanted === 'resume'
-  const blockers = isResume ? findBlockers(home, pool, release) : []
-  const lifts = isResume ? await chooseLifts(context, publisher, blockers, request.lifts ?? []) : []
-  const { network } = trustState
-  const signed = await highestSigned(publisher, network, { tag: 'resume', release: release.id })
+  const blockers = wanted === 'resume' ? findBlockers(home, pool, release) : null
+  const lifts = blockers ? await chooseLifts(context, publisher, blockers, request.lifts ?? []) : []
+  const reason = normaliseReason(flags.text('reason'))
+  const signed = await highestSigned(publisher, trustState.network, {
+    tag: 'resume',
+    release: release.id
+  })
   const fresh = draftControl(trustState, release, {
     action,
     signed: signed ?? 0,
     acceptsOutput,
     acceptsGuesses,
-    reason: normaliseReason(flags.text('reason')),
+    reason,
     floor: await parseFloor(publisher, trustState, request.floor ?? null, release.body.channel),
     stage: request.stage ?? 0,
     lifts,
-    inForce: blockers,
+    inForce: blockers ?? [],
     exclude: await findReportingKeys({ ...home, pool }, release, request.exclude ?? []),
     nowMs: publisher.clock.wallMs()
   })
@@ -179,21 +182,18 @@ async function control(
   const isFinishing = action === 'resume' && isWidenedToAll(trustState, release.id)
   const pace = isFinishing ? `; widen --all still applies, so ${EFFECTS.all}` : ''
   const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${effect}${pace}`
-  if (action === 'widen' && typeof request.stage === 'number' && request.stage > stage) {
-    const stages = release.body.policy.plan.stages.length
-    out.warn(`this plan has ${stages} stages, so --to ${request.stage} widens to stage ${stage}`)
-  }
   const fleet = { ...found, trustState, nowMs: publisher.clock.wallMs() }
   const idle =
     acceptsGuesses || request.floor ? null : whyNoNodeMoves(fleet, action, isForAll ? 'all' : stage)
-  // The statement is signed all the same: this home's evidence may be old, and scripts expect it.
-  if (idle !== null) warnOfIdleControl(context, wanted, idle)
+  // The statement is signed all the same, since this home's evidence may be old.
+  if (idle !== null) out.warn(`this ${wanted} moves no node: ${idle}`)
   return await decideAndWait(context, publisher, release, {
     draft,
     sync,
     file: `${action}-${out.id(release.id)}.req`,
     subject: `the ${action} of ${releaseName(release)}`,
-    result: { tag: action, data, text }
+    result: { tag: action, data, text },
+    ...(stop && { planBrake: () => planInterimBrake(context, home, stop, { ...found, reason }) })
   })
 }
 
@@ -203,25 +203,15 @@ async function decideAndWait(
   release: KnownRelease,
   decision: Decision
 ): Promise<CommandResult> {
-  const { data } = await publishDecision(context, publisher, decision)
-  if (!context.flags.isGiven('wait') || context.dryRun) return { data }
+  const result = await publishDecision(context, publisher, decision)
+  const { data } = result
+  if (!context.flags.isGiven('wait') || context.dryRun || result.code !== undefined) return result
   if (!data.published)
     throw new OtaError(
       'THRESHOLD_NOT_MET',
       'there is nothing to wait for: the resume is not published yet'
     )
   return await (await import('../release/follow-resume.ts')).followResume(context, release, data)
-}
-
-/** Scripts read the result from the first JSON line, and expect a warning there only from `widen`. */
-function warnOfIdleControl(
-  { out }: CommandContext,
-  action: ControlOptions['action'],
-  reason: string
-): void {
-  const text = `this ${action} moves no node: ${reason}`
-  if (action === 'widen') out.warn(text)
-  else out.warnOnStderr(text)
 }
 
 function whyNoNodeMoves(
@@ -264,7 +254,11 @@ async function chooseLifts(
     out.note(`in force: ${formatBlocker(context, publisher, blocker)}`)
   }
   const ids = blockers.map(({ id }) => id)
-  if (named.length > 0) return named.map((arg) => findByIdPrefix(arg, ids, 'active block'))
+  if (named.length > 0)
+    return withOwnBrakes(
+      named.map((arg) => findByIdPrefix(arg, ids, 'active block')),
+      blockers
+    )
   if (blockers.length === 0) {
     out.note('no active blocks: this resumes after a halt')
     return []
@@ -275,6 +269,20 @@ async function chooseLifts(
   }
   if (lifted.length > 0) return lifted
   throw new OtaError('USAGE', 'no block was selected', { hint: 'select one with --lift ID' })
+}
+
+/** A pause or an abort may have begun with the brake of one of its signers, which ends with it. */
+function withOwnBrakes(
+  lifts: readonly Bytes[],
+  blockers: readonly ReleaseBlocker[]
+): readonly Bytes[] {
+  const isLifted = ({ id }: ReleaseBlocker): boolean => lifts.some((lift) => equal(lift, id))
+  const stops = blockers.filter(({ what }) => what === 'pause' || what === 'abort').filter(isLifted)
+  const brakes = blockers.filter(
+    (one) =>
+      one.what === 'brake' && !isLifted(one) && stops.some(({ by }) => by.includes(one.by[0] ?? ''))
+  )
+  return [...lifts, ...brakes.map(({ id }) => id)]
 }
 
 function formatBlocker(

@@ -19,13 +19,16 @@ export async function endorse(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
   const home = await openHome(context)
   const { publisher, authority } = home
-  const release = await findAdmittedRelease(context, home)
+  const { release } = await findAdmittedRelease(context, home)
   const { network } = authority.trustState
   const { key, name } = requireEndorser(release)
   const request = { given: !flags.has('take-back'), forMs: flags.duration('for') }
   const delivery = readDeliveryOptions(context)
   const data = { release: release.id, key, name, given: request.given, forMs: request.forMs }
-  if (context.dryRun) return { data: { ...data, dryRun: true } }
+  if (context.dryRun) {
+    const message = `would ${request.given ? 'endorse' : 'withdraw the endorsement of'} release ${out.id(release.id)}`
+    return { data: { ...data, dryRun: true }, message }
+  }
   const signer = await openEndorserKey(context, publisher, { key, name })
   const { id, peers } = await signAndPublish(context, home, {
     key: signer,

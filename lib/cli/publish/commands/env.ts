@@ -168,11 +168,7 @@ async function change(
       if (waits) verdict = await waitForVerdict(context, { id: draft.id, channel, reader, sign })
     }
   })
-  if (verdict !== undefined || !waits) return verdict ?? result
-  throw new OtaError(
-    'THRESHOLD_NOT_MET',
-    'there is nothing to wait for: the change is not published yet'
-  )
+  return verdict ?? result
 }
 
 /** Refuses what it can before it asks for a passphrase. */

@@ -32,7 +32,6 @@ import {
   settingsPath
 } from '../../../publisher/network/settings.ts'
 import { readAddressFlags } from '../network-options.ts'
-import { noRequestFilesPath } from '../publish-intent.ts'
 import { issueInvites } from './invite.ts'
 import { externalReaderKey } from '../../../publisher/keys/reader-key.ts'
 import { DelegatingError } from '../../../core/base/delegating-error.ts'
@@ -140,8 +139,6 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
       wait: 'alone'
     } as const
     const result = await commitDraft(context, publisher, commit)
-    if (!flags.has('solo'))
-      await publisher.disk.writeDurable(noRequestFilesPath(publisher), new Uint8Array())
     out.note(`back up ${publisher.paths.keys} and the passphrase: nothing can replace this key`)
     if (invite !== null) await writeFirstInvite(context, publisher, key, invite)
     else if (isPrivateAsked(context)) {

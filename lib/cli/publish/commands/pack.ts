@@ -10,7 +10,6 @@ import { parseSize } from '../../../core/base/quantities.ts'
 import { createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
 import { resolveTrees } from '../input-trees.ts'
 import { lintText, packData, packLines, noteExcluded, warnOfSecrets } from '../output/pack.ts'
-import { keptRequests } from '../kept-requests.ts'
 import { finishPack, scanFolder, type PatchSettings } from '../../../publisher/operations/pack.ts'
 
 /**
@@ -35,7 +34,7 @@ export async function pack(context: CommandContext): Promise<CommandResult> {
   const results = []
   let path = output
   for (const { folder, platform, dropped } of trees) {
-    const exclude = [...flags.list('exclude'), ...(await keptRequests(publisher.disk, folder))]
+    const exclude = flags.list('exclude')
     const packed = await scanFolder(context, publisher, { folder, platform, exclude })
     noteExcluded(out, packed.excluded)
     path ??= `${packed.otaJson.name}${trees.length === 1 ? `-${packed.file.artifact.platform}` : ''}.pack`

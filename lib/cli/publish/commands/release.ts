@@ -6,7 +6,6 @@ import { readPatchSettings } from './pack.ts'
 import { readPacks } from './propose.ts'
 import { resolveTrees, type InputTree } from '../input-trees.ts'
 import { noteExcluded } from '../output/pack.ts'
-import { keptRequests } from '../kept-requests.ts'
 import { offerForImage, offerOtaJson } from '../release/offer-ota-json.ts'
 import {
   asPending,
@@ -224,8 +223,7 @@ async function scanInput(
     .map((path) => relative(folder, path))
     .filter((path) => !path.startsWith('..') && !isAbsolute(path))
     .map((path) => `/${path.replaceAll(sep, '/')}`)
-  const kept = await keptRequests(publisher.disk, folder)
-  const exclude = [...flags.list('exclude'), ...own, ...kept]
+  const exclude = [...flags.list('exclude'), ...own]
   const input = { folder, platform, exclude, checksNodes: true, isCompared: true }
   const scanned = await scanFolder(context, publisher, input)
   noteExcluded(out, scanned.excluded)

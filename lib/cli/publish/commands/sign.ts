@@ -18,7 +18,7 @@ import {
   requireQuorum,
   tally
 } from '../../../publisher/drafts/tally.ts'
-import { shellJoin } from '../../shared/command-hints.ts'
+import { shellJoin } from '../../../core/base/shell.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText, pluralize } from '../../../core/base/format-text.ts'
 import {

@@ -204,7 +204,8 @@ export async function offerAbort(
       publishDecision(context, publisher, { ...decision, sync: 'synced' })
     )
     // Keep watching.
-    if (isOtaError(decided)) out.warn(`${decided.message}; to try again: ${abortCommand(row)}`)
+    if (decided.code !== undefined)
+      out.warn(`${decided.message}; to try again: ${abortCommand(row)}`)
     return
   }
   await writeRequest(context, publisher, path, draft)

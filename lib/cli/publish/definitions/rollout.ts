@@ -7,7 +7,8 @@ import {
   keyFlags,
   networkFlags,
   oneRelease,
-  reachFlags
+  reachFlags,
+  stopHelp
 } from './shared-flags.ts'
 
 const controlFlags = {
@@ -23,7 +24,7 @@ export const rolloutCommands: readonly Command[] = [
   {
     name: 'pause',
     synopsis: ['RELEASE'],
-    description: `Stops nodes from starting the release until it is resumed.${decisionHelp}`,
+    description: `Stops nodes from starting the release until it is resumed.${decisionHelp}${stopHelp}`,
     flags: controlFlags,
     examples: ['cque4cxk --reason "looking into it"'],
     args: oneRelease,
@@ -34,7 +35,7 @@ export const rolloutCommands: readonly Command[] = [
     synopsis: ['RELEASE'],
     description: `Ends a rollout, and returns the upgraded nodes to their previous version. The
 default plan spreads those rollbacks over ten seconds for each node of the fleet, up to ten
-minutes. Only a resume lifts an abort.${decisionHelp}`,
+minutes. Only a resume lifts an abort.${decisionHelp}${stopHelp}`,
     flags: {
       floor: option('RELEASE|self', 'the oldest release that nodes may run'),
       ...controlFlags
@@ -100,9 +101,10 @@ again, except after --all.${decisionHelp}`,
   {
     name: 'brake',
     synopsis: ['RELEASE --reason TEXT'],
-    description: `Blocks a rollout immediately with one brake key: nodes do not start, widen or
-roll back the release. When the brake expires, the current stage's observation period starts
-again. Each key may have one active brake per release and issue three per epoch.`,
+    description: `Blocks a rollout immediately with one brake key: no further node starts the
+release. When the brake expires, the current stage's observation period starts
+again. Each key may have one active brake per release and issue three per epoch. A brake
+that a pause, an abort or a halt has confirmed is not counted.`,
     flags: {
       reason: option(
         'TEXT',

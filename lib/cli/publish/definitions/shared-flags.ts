@@ -34,8 +34,8 @@ export const syncFlags = { alone: toggle('do not sync with peers first'), ...net
 export const signerFlags = section('Signing', {
   'passphrase-fd': option(
     'N',
-    `read the passphrase from a descriptor, as in --passphrase-fd 3 3<FILE; for several keys, one
-    line each in prompt order`
+    `read the passphrase from a descriptor, as in --passphrase-fd 3 3<FILE, or under npx
+    --passphrase-fd 0 <FILE; for several keys, one line each in prompt order`
   ),
   'sign-with': option(
     'CMD|ssh-agent',
@@ -74,9 +74,16 @@ export const decisionFlags = {
 /** The closing paragraph in the help of those commands. */
 export const decisionHelp = `
 
-Signs and publishes at once if this home has enough keys. Otherwise signs your share and writes a
-request for the other signers, or with --ask waits for them. In a script, pass a signing flag such as --passphrase-fd: with -o, --json or no
-terminal, the command otherwise only writes the request.`
+Signs and publishes at once if this home has enough keys. Otherwise signs your share, writes a
+request for the other signers and exits with 10, or with --ask waits for them. A script must pass a
+signing flag such as --passphrase-fd; without one, the command writes the request and exits with 10.
+To ask for the request alone, pass -o.`
+
+/** What `pause` and `abort` add to that. */
+export const stopHelp = `
+
+If others must sign too, the command first brakes the rollout for a day with your key, unless you
+pass -o or --dry-run. At a terminal it then waits for the other signers, as --ask does.`
 
 /** Flags of commands that publish with a single signature. */
 export const reachFlags = {

@@ -10,6 +10,7 @@ import {
   type RoleRecord,
   type RoleStore
 } from './role-record.ts'
+import { withinQuota, type QuotaFacts } from './brake-quota.ts'
 import type { RoleContext } from './role-context.ts'
 
 export interface BrakePayload {
@@ -26,6 +27,7 @@ export interface BrakePayload {
 /** Records with the same key, release and sequence number. They count as a single brake. */
 export interface BrakeGroup {
   readonly signer: string
+  readonly release: Bytes
   readonly hex: string
   readonly epoch: number
   readonly seq: number
@@ -36,8 +38,6 @@ export interface BrakeGroup {
 
 /** Maximum duration of a brake, measured from receipt. */
 const maxDurationMs = DAY
-/** Maximum brakes per key and epoch. */
-const maxPerEpoch = 3
 
 /**
  * Stores brakes. The time of receipt decides which three count in an epoch and when they start. If
@@ -46,9 +46,11 @@ const maxPerEpoch = 3
 export class BrakeStore implements RoleStore<BrakePayload> {
   #context: RoleContext
   readonly #groups = new Map<string, BrakeGroup>()
+  readonly #hasHaltVerdict: QuotaFacts['hasHaltVerdict']
 
-  constructor(context: RoleContext) {
+  constructor(context: RoleContext, hasHaltVerdict: QuotaFacts['hasHaltVerdict']) {
     this.#context = context
+    this.#hasHaltVerdict = hasHaltVerdict
   }
 
   read(evidence: Evidence, nowMs: number): RoleRecord<BrakePayload> | null {
@@ -73,7 +75,7 @@ export class BrakeStore implements RoleStore<BrakePayload> {
     return group?.records.some(({ idHex }) => idHex === record.idHex) ?? false
   }
 
-  /** Refuses a key's fourth brake in an epoch. Expired brakes stay stored, which blocks replays. */
+  /** Refuses a brake beyond the key's quota. Expired brakes stay stored, which blocks replays. */
   canStore(record: RoleRecord<BrakePayload>): boolean {
     const existing = this.#groups.get(recordKey(record))
     if (existing !== undefined)
@@ -133,22 +135,24 @@ export class BrakeStore implements RoleStore<BrakePayload> {
     return sorted.slice(0, 2)
   }
 
-  /** Keys of the groups that are among the first three of their signer and epoch. */
+  /** Keys of the groups that are within their signer's quota. */
   #withinQuota(groups: readonly BrakeGroup[]): ReadonlySet<string> {
-    const spent = new Map<string, number>()
-    const counted = groups.toSorted(byReceipt).filter(({ signer, epoch }) => {
-      const name = `${signer} ${epoch}`
-      const count = (spent.get(name) ?? 0) + 1
-      spent.set(name, count)
-      return count <= maxPerEpoch
-    })
+    const facts = { trustState: this.#context.trustState, hasHaltVerdict: this.#hasHaltVerdict }
+    const sorted = groups.toSorted(byReceipt)
+    const counted = [...new Set(groups.map(({ signer }) => signer))].flatMap((key) =>
+      withinQuota(
+        sorted.filter(({ signer }) => signer === key),
+        facts
+      )
+    )
     return new Set(counted.map(groupKey))
   }
 }
 
 function newGroup(record: RoleRecord<BrakePayload>): BrakeGroup {
   const { signer, seq, receivedMs, payload } = record
-  return { signer, hex: payload.hex, epoch: payload.epoch, seq, receivedMs, records: [record] }
+  const { release, hex, epoch } = payload
+  return { signer, release, hex, epoch, seq, receivedMs, records: [record] }
 }
 
 function recordKey({ signer, seq, payload }: RoleRecord<BrakePayload>): string {

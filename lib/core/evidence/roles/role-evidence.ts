@@ -56,10 +56,14 @@ export class RoleEvidence {
   /** The last future-dated beacon id of each key, so that it is reported once. */
   readonly #futureBeacons = new Map<string, string>()
 
-  constructor(trustState: TrustState, verify: (evidence: Evidence) => boolean) {
+  constructor(
+    trustState: TrustState,
+    verify: (evidence: Evidence) => boolean,
+    hasHaltVerdict: (hex: string) => boolean
+  ) {
     this.#context = buildRoleContext(trustState)
     this.#verify = verify
-    this.#brakes = new BrakeStore(this.#context)
+    this.#brakes = new BrakeStore(this.#context, hasHaltVerdict)
     this.#attestations = new AttestationStore(this.#context)
     this.#beacons = new BeaconStore(this.#context)
     this.#endorsements = new EndorsementStore(this.#context)

@@ -52,8 +52,8 @@ test('one command signs and publishes, and a script may still sign and commit', 
   const signers = await soloWithRelease(await t.tmp())
   const log = async (): Promise<string> => (await signers.run('a', 'log')).stdout
   const drafted = await signers.run('a', 'abort', '1.0.0', '--yes')
-  t.is(drafted.exit, 0)
-  t.ok(/nothing is published yet.*ota-publish sign abort-.*ota-publish commit/.test(drafted.stderr))
+  t.is(drafted.exit, 10)
+  t.ok(/--passphrase-fd 0 <FILE.*ota-publish sign abort-.*ota-publish commit/.test(drafted.stderr))
   t.absent((await log()).includes('abort'))
   await signers.must(
     'a',
@@ -70,7 +70,7 @@ test('one command signs and publishes, and a script may still sign and commit', 
   const decisions = [['pause', '1.0.0'], ['resume', '1.0.0'], rotate, ['abort', '1.0.0']]
   for (const decision of decisions) {
     const before = await log()
-    const { published, request } = await signers.must('a', ...decision, ...signing)
+    const { published, request } = await signers.must('a', ...decision, ...signing, '-o', 'd.req')
     const after = await log()
     t.ok(published === true && after !== before, decision.join(' '))
     const { files } = await signers.must('a', 'sign', String(request), '--passphrase-fd', '3')
@@ -137,8 +137,6 @@ test('widen --all is signed for any plan, and a widen that moves nothing says so
       (await signers.run('a', ...args, '-y', ...signing)).stderr
     )?.[0]
   t.is(await warning('abort', '3.0.0'), 'this abort moves no node: the release is already aborted')
-  const { stdout } = await signers.run('a', 'abort', '3.0.0', '--json', '-y', ...signing)
-  t.is(JSON.parse(stdout.split('\n')[0]!).tag, 'abort', 'the result is still the first line')
   t.is(await warning('resume', '2.0.0'), undefined)
   t.is(await warning('abort', '2.0.0'), undefined)
   signers.writeBuild('build', '4.0.0')

@@ -18,8 +18,8 @@ useFastKeyDerivation()
 
 const labels = ['a', 'b', 'c', 'd', 'e']
 
-const pause = (...passphrase: string[]) =>
-  runInProcess(['pause', '1.0.0', '--home', 'home-a'], { env: {}, passphrase })
+const widen = (...passphrase: string[]) =>
+  runInProcess(['widen', '1.0.0', '--all', '--home', 'home-a'], { env: {}, passphrase })
 
 test('with 3 of 5, hints count the signatures and name one next command', async (t) => {
   const team = new InProcessSigners(await t.tmp())
@@ -52,18 +52,10 @@ test('with 3 of 5, hints count the signatures and name one next command', async 
   const cwd = process.cwd()
   process.chdir(team.folder)
   t.teardown(() => process.chdir(cwd), { order: -1 })
-  const typed: Uint8Array[] = []
-  const script = await runInProcess(['pause', '1.0.0', '--yes', '--home', 'home-a'], {
-    env: {},
-    passphrase: 'pass phrase of a',
-    typed
-  })
-  t.alike([script.exit, typed.length], [0, 0], 'a script that drafts at a terminal is not prompted')
   t.is((await team.run('b', 'sign', '--yes')).exit, 2, 'a script has lost its argument')
-  const [declined, signed] = [await pause('n'), await pause('y', 'pass phrase of a')]
-  t.alike([declined.exit, signed.exit], [0, 0], 'drafting at a terminal succeeds either way')
-  t.ok(declined.stderr.includes('have 3 of a, b, c, d, e run'))
-  t.ok(signed.stderr.includes('have 2 of b, c, d, e run'), 'the author needs no second command')
+  const [declined, signed] = [await widen('n'), await widen('y', 'pass phrase of a')]
+  t.alike([declined.exit, signed.exit], [2, 10])
+  t.ok(hintOf(signed).startsWith('have 2 of b, c, d, e run'), 'the author needs no second command')
   const name = /wrote (\S+)\.req/.exec(signed.stderr)![1]!
   const committed = await team.must(
     'a',
@@ -145,19 +137,15 @@ test('a draft from before pyproject.toml gave a label is continued', async (t) =
   t.is((await team.must('a', ...release, '--again', '--dry-run'))['label'], '0.1.0')
 })
 
-test('a script with a terminal drafts without a prompt, and a typed command offers to sign', async (t) => {
+test('a command that another program starts at a terminal offers to sign', async (t) => {
   if (skipWithout(t, 'script')) return
   const team = new InProcessSigners(await t.tmp())
   await team.createNetwork(['a', 'b'])
   const env = { ...process.env, NODE: process.execPath, PROGRAM: distPath('bin/ota-publish.js') }
-  // With `exec`, the command leads the terminal's session, as it does under `ssh -t`.
-  for (const prefix of ['set +m;', 'exec', 'set -m;']) {
-    const hasJobControl = prefix === 'set -m;'
-    const line = `${prefix} "$NODE" "$PROGRAM" era announce next --home home-a ${loopback.join(' ')}; exit $?`
-    const child = spawn('script', ['-qec', line, '/dev/null'], { cwd: team.folder, env })
-    const typed = typeAt(child, (last) => (/\[y\/N\]/.test(last) ? 'n' : null))
-    t.is(await typed.exit, 0)
-    t.is(typed.output().includes('[y/N]'), hasJobControl, typed.output())
-    t.is(typed.output().includes('--key LABEL'), !hasJobControl)
-  }
+  // Without job control it shares the process group of its parent, as it does under `npx`.
+  const line = `set +m; "$NODE" "$PROGRAM" era announce next --home home-a ${loopback.join(' ')}; exit $?`
+  const child = spawn('script', ['-qec', line, '/dev/null'], { cwd: team.folder, env })
+  const typed = typeAt(child, (last) => (/\[y\/N\]/.test(last) ? 'n' : null))
+  t.is(await typed.exit, 2)
+  t.ok(typed.output().includes('[y/N]'), typed.output())
 })

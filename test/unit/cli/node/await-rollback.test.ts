@@ -39,7 +39,8 @@ test('a rollback succeeds once the previous version serves, also at a further st
     second < end ? before : status('idle', 'well')
   t.alike(await resultOf(after(40, status('back', 'starting'))), ['done', 40])
   t.alike(await resultOf(after(5, status('stuck', 'down'))), ['done', 5])
-  t.alike(await resultOf(() => null), ['done', 0], 'a self-update has replaced the daemon')
+  t.alike(await resultOf(after(3, null)), ['done', 3], 'a self-update has replaced the daemon')
+  t.alike(await resultOf(() => null), ['ongoing', 100], 'the daemon has gone')
 })
 
 test('a rollback that leaves no app fails, and names the command that starts one', async (t) => {
@@ -63,10 +64,13 @@ test('with --accept-loss, a previous version that does not start awaits its data
 test('after a conversion, the command returns once the rejected version has exited', async (t) => {
   const stopping = status('back', 'down')
   const statusAt = (second: number) => (second < 7 ? stopping : { ...stopping!, app: null })
-  t.alike(await resultOf(statusAt, { acceptsLoss: true, needsRestore: true }), ['done', 7])
+  t.alike(await resultOf(statusAt, { acceptsLoss: true, needsRestore: true }), [
+    'awaits-restore',
+    7
+  ])
 })
 
-test('at the time limit, a rollback that goes on is no failure', async (t) => {
+test('at the time limit, a rollback that goes on has no result', async (t) => {
   for (const health of ['well', 'down'] as const)
     t.alike(await resultOf(() => status('back', health)), ['ongoing', 100])
 })

@@ -28,8 +28,8 @@ test('rollback waits unless a hook runs', { skip: process.platform === 'win32' }
   node.status = async () => ({ ...status, state: 'back' })
   const hasWaited = async (): Promise<boolean> => {
     const { exit, stderr } = await runNodeCli(['rollback', '--timeout', '1s', '--home', home], {})
-    t.is(exit, 0)
-    return stderr.includes('still going on')
+    t.is(exit, 75)
+    return stderr.includes('has not finished')
   }
   const stop = new AbortController()
   const call = { when: 'after', argv: ['sleep', '60'], env: {}, dialect: 'upswell' } as const

@@ -1,5 +1,5 @@
 // What someone who gives no flags about signers gets: the defaults, the files left and the reviews.
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
 import { olderNodesCheck } from '../../../../lib/publisher/fleet/node-versions.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
@@ -81,22 +81,14 @@ test('a sole signer is left no request files, and reads only what applies', asyn
     '--allow-split',
     '--alone'
   )
-  t.ok(published === true && existsSync(String(request)), 'the JSON still names a request')
+  t.alike([published, request], [true, null])
   const { home } = signers.person('a')
   const renew = ['trust', 'propose', '--allow-split', '--home', home]
   const mistyped = await runInProcess([...renew, '--alone', '-y'], { env: {}, passphrase: 'wrong' })
   t.ok(errorOf(mistyped).startsWith('wrong passphrase'))
   t.alike(readdirSync('.'), files)
-  await runInProcess(renew, { env: {}, passphrase: null })
+  t.is((await runInProcess(renew, { env: {}, passphrase: null })).exit, 10)
   t.ok(existsSync('t4.req'), 'a script that does not sign still gets its request')
-})
-
-test('a script for `init --solo` keeps its request files, where they can be written', async (t) => {
-  const signers = await init(t, '--solo', '--private', '--slots', '3')
-  const { request } = await signers.must('a', 'env', 'import', 'values', '--alone')
-  t.ok(request === 'env-stable-1.req' && existsSync(request))
-  mkdirSync('env-stable-2.req')
-  t.is((await signers.must('a', 'env', 'unset', 'TOKEN', '--alone'))['published'], true)
 })
 
 test('--long has the facts that a review leaves out', async (t) => {

@@ -114,13 +114,11 @@ test('a command whose terminal gives no answer only writes its request', async (
   t.teardown(() => process.chdir(before))
   const pause = ['pause', '1.0.0', '--yes', '--home', home]
   const ended = await runInProcess(pause, { env: {}, passphrase: '\u0004' })
-  t.is(ended.exit, 0, ended.stderr)
-  t.ok(ended.stderr.includes('nothing is published yet'))
+  t.is(ended.exit, 10, ended.stderr)
   t.ok(existsSync(`pause-${id.slice(0, 8)}.req`))
   const cancelled = await runInProcess(pause, { env: {}, passphrase: '\u0003' })
   t.is(errorOf(cancelled), 'the prompt was cancelled')
   const signed = await runInProcess([...pause, '--timeout', '1ms'], { env: {}, passphrase })
-  t.absent(signed.stderr.includes('nothing is published yet'), signed.stderr)
   t.ok(errorOf(signed).includes('is committed'), 'a person signs, although no peer takes it')
 })
 
