@@ -63,7 +63,7 @@ export const frameStatementsMax = 64
 
 // Trees
 
-/** Files, links and empty folders. Fits a large monorepo. Before 0.7.0, nodes accept 50,000. */
+/** Files, links and empty folders. Fits a large monorepo. */
 export const treeEntriesMax = 500_000
 export const pathBytesMax = 512 // A path or link target.
 export const pathPartBytesMax = 255 // One name in a path.
@@ -114,7 +114,7 @@ export const journalBytesMax = 256 * KIB
 export const otaJsonBytesMax = 64 * KIB
 /** A plan, configuration, environment file, pack file, `.otaignore` or `.otaexec`. */
 export const userFileBytesMax = MIB
-/** A request on the control socket, or to a launcher before 0.18.0. */
+/** A request on the control socket. */
 export const socketLineBytesMax = 64 * KIB
 /** A line on the launcher's socket. Fits the largest environment, however it is escaped. */
 export const launcherLineBytesMax = 16 * MIB
