@@ -1,4 +1,4 @@
-import { constants, setPriority } from 'node:os'
+import { getPriority, setPriority } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../core/base/assert.ts'
@@ -148,8 +148,11 @@ function serializeError(error: unknown): WorkerError {
   return { tag: 'broken', text }
 }
 
+/** Beside an app that uses every core, this gets a quarter of one. The lowest priority would get 1.5%. */
+const nice = 5
+
 // Priority is per thread on Linux; elsewhere this would affect the whole process.
-if (process.platform === 'linux') setPriority(constants.priority.PRIORITY_LOW)
+if (process.platform === 'linux') setPriority(Math.max(nice, getPriority()))
 port.on('message', onMessage)
 // The main thread always passes a job.
 runJob(workerData as TreeJob).catch(fail)
