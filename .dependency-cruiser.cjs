@@ -84,7 +84,8 @@ const modules = {
 const packageOwners = {
   'core/base': ['b4a', 'ready-resource', 'safety-catch'],
   'core/records': ['compact-encoding'],
-  'core/trust': ['sodium-native', 'z32'],
+  '(core/trust|library/bare)': ['sodium-native'],
+  'core/trust': ['z32'],
   'net/feed': ['hypercore', 'corestore'],
   'net/gossip': ['hyperswarm', 'hyperdht', 'protomux', '@hyperswarm/secret-stream']
 }

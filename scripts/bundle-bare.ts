@@ -11,6 +11,7 @@ const adapterFolder = join(dist, 'lib/library/bare')
 /** Node's modules for which Bare's package does not suffice. */
 const adapters: Readonly<Record<string, string>> = {
   'node:child_process': 'child-process.js',
+  'node:crypto': 'crypto.js',
   'node:fs': 'fs.js',
   'node:fs/promises': 'fs-promises.js',
   'node:http': 'unsupported.js',
