@@ -23,6 +23,7 @@ import {
 } from './job.ts'
 import { useLayer, type Layer } from './layer.ts'
 import { mountOverlay } from './overlay.ts'
+import { markForRescue } from './rescue.ts'
 import { runtimeConfig } from './runtime-config.ts'
 import { resolveUser } from './user.ts'
 import { mountVolumes } from './volumes.ts'
@@ -58,6 +59,7 @@ export async function createBundle(job: ContainerJob, command: Command): Promise
   // Stays in use until this process exits.
   const layer = await useLayer(job.home, job.release)
   const root = mountRoot(job, layer, join(bundle, 'root'))
+  if (job.isApp) await markForRescue(job, job.release)
   const user = resolveUser(job.image.user, {
     passwd: readInRoot(root, '/etc/passwd'),
     group: readInRoot(root, '/etc/group')

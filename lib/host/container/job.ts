@@ -37,6 +37,8 @@ export interface ContainerJob extends ContainerName {
   readonly image: ImageOptions
   /** The state generation, or copy of one, that holds the volumes; null for none. */
   readonly state: string | null
+  /** Runs one of the app's processes, so what it writes outside its volumes is rescued. */
+  readonly isApp?: true
   /** Mounts the volumes read-only. */
   readonly isStateReadOnly?: true
   readonly limits: Limits

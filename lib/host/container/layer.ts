@@ -14,7 +14,7 @@ import { readProc } from '../system/proc.ts'
 import { runBounded } from '../system/run-bounded.ts'
 import { helperArgv, helperEnv } from './helper.ts'
 import { layersFolder, only64BitMark } from './job.ts'
-import { removeDeep } from './remove.ts'
+import { removeDeep } from './rescue.ts'
 
 const buildTimeoutMs = 10 * MINUTE
 

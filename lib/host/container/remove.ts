@@ -1,18 +1,14 @@
 /** Removes containers, without the help of their runtime. */
-import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { promisify } from 'node:util'
-import { OtaError } from '../../core/base/errors.ts'
 import { oomCause, removeCgroup } from '../sandbox/privileges/cgroup.ts'
 import { tryLockFile } from '../system/file-lock.ts'
 import { runningSince } from '../system/proc.ts'
 import { signalEach } from '../system/process-tag.ts'
-import { helperEnv } from './helper.ts'
 import { bundleFolder, callerOf, containerId, runtimeFolder, writableFolder } from './job.ts'
 import type { ContainerName } from './job.ts'
+import { removeDeep, rescueFiles } from './rescue.ts'
 import { readState, type ContainerState } from './runtime.ts'
 import { unlessGone } from '../system/files.ts'
 
@@ -24,7 +20,7 @@ export function lockPath(container: ContainerName): string {
   return `${bundleFolder(container)}.lock`
 }
 
-/** Kills a container whose starter has exited, and removes its cgroup and writable layer. */
+/** Kills a container whose starter has exited, rescues its files, and removes its cgroup and layer. */
 export async function removeContainer(container: ContainerName): Promise<void> {
   await fs.mkdir(runtimeFolder(container.home), { recursive: true, mode: 0o700 })
   const lock = tryLockFile(lockPath(container))
@@ -61,6 +57,7 @@ export async function removeLocked(container: ContainerName): Promise<void> {
   const state = await readState(container)
   await kill(state)
   for (const folder of cgroupsOf(container, state)) await removeCgroup(folder)
+  await rescueFiles(container)
   await removeDeep(join(writableFolder(container.home), container.name))
   await fs.rm(bundleFolder(container), { recursive: true, force: true })
 }
@@ -81,16 +78,6 @@ export async function containerOomCause(container: ContainerName): ReturnType<ty
   if (state === null) return null
   const causes = await Promise.all(cgroupsOf(container, state).map(oomCause))
   return causes.find((cause) => cause !== null) ?? null
-}
-
-/** Unlike `fs.rm`, this handles the paths beyond Linux's length limit that a container can create. */
-export async function removeDeep(path: string): Promise<void> {
-  if (!existsSync(path)) return
-  try {
-    await promisify(execFile)('rm', ['-rf', '--', path], { env: helperEnv })
-  } catch (cause) {
-    throw new OtaError('NO_PERMISSION', `cannot remove "${path}"`, { cause })
-  }
 }
 
 function cgroupsOf(container: ContainerName, state: ContainerState | null): readonly string[] {

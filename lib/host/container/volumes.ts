@@ -9,6 +9,7 @@ import { helperEnv } from './helper.ts'
 import { findInRoot } from './image-root.ts'
 import { containerPaths, runtimeFolder, volumesFolder } from './job.ts'
 import type { BindMount, ContainerJob } from './job.ts'
+import { findRescued } from './rescue.ts'
 import { bindMount } from './syscalls.ts'
 import type { ContainerUser } from './user.ts'
 import { waitForLock } from '../system/file-lock.ts'
@@ -38,10 +39,12 @@ interface Seed {
  * symlinks, so every step goes through an open folder, and runc gets no path in the state.
  */
 export async function mountVolumes(
-  { home, state, isStateReadOnly, image }: ContainerJob,
+  { home, state, isStateReadOnly, image, isApp }: ContainerJob,
   container: Container
 ): Promise<readonly BindMount[]> {
   if (state === null) return []
+  const findFiles = async (path: string) => (isApp ? await findRescued(home, path) : null)
+  const rescued = await Promise.all(image.volumes.map(findFiles))
   const lock = await waitForLock(join(runtimeFolder(home), 'volumes.lock'), seedTimeoutMs)
   const opened: number[] = []
   const enter = (parent: string, name: string): string => {
@@ -58,7 +61,7 @@ export async function mountVolumes(
     return [...image.volumes, containerPaths.state].map((destination, index) => {
       const parent = descend(top, dirname(destination))
       const isNew = !fs.lstatSync(join(parent, basename(destination)), { throwIfNoEntry: false })
-      if (isNew) seed({ parent, destination, staging }, container)
+      if (isNew) seed({ parent, destination, staging }, container, rescued[index] ?? null)
       const volume = enter(parent, basename(destination))
       if (!isNew && isEmpty(volume)) reseed({ volume, destination, staging }, container)
       const source = join(container.bundle, 'volumes', String(index))
@@ -91,14 +94,17 @@ function openFolder(path: string): number {
   }
 }
 
-/** A new volume appears complete or not at all. */
+/** A new volume appears complete or not at all. It takes over what was `rescued` from its path. */
 function seed(
   { parent, destination, staging }: Record<'parent' | 'destination' | 'staging', string>,
-  container: Container
+  container: Container,
+  rescued: string | null
 ): void {
   stage(destination, staging, container)
+  if (rescued !== null) copyInto(staging, rescued)
   fs.renameSync(staging, join(parent, basename(destination)))
   syncPathSync(parent)
+  if (rescued !== null) run('rm', ['-rf', '--', rescued])
 }
 
 /** An empty volume is filled in place, because another container may have it mounted. */
@@ -139,14 +145,17 @@ function readSeed(destination: string, { root, user }: Container): Seed {
 function stage(destination: string, staging: string, container: Container): void {
   fs.rmSync(staging, { recursive: true, force: true })
   const { content, uid, gid, mode } = readSeed(destination, container)
-  if (content !== null) {
-    run('cp', ['-a', '--no-preserve=xattr,context', '-T', content, staging])
-    run('sync', ['-f', staging])
-  } else {
+  if (content !== null) copyInto(staging, content)
+  else {
     fs.mkdirSync(staging)
     fs.chownSync(staging, uid, gid)
     fs.chmodSync(staging, mode)
   }
+}
+
+function copyInto(folder: string, source: string): void {
+  run('cp', ['-a', '--no-preserve=xattr,context', '--remove-destination', '-T', source, folder])
+  run('sync', ['-f', folder])
 }
 
 function isEmpty(path: string): boolean {
@@ -161,6 +170,6 @@ function run(program: string, args: readonly string[]): void {
   try {
     execFileSync(program, args, { env: helperEnv, stdio: ['ignore', 'ignore', 'inherit'] })
   } catch (cause) {
-    throw new OtaError('INTERNAL', "cannot copy the image's files into a volume", { cause })
+    throw new OtaError('INTERNAL', 'cannot copy files into a volume', { cause })
   }
 }

@@ -97,7 +97,7 @@ export class Confinement {
     const tag = newProcessTag()
     this.#containers.add(name)
     return (argv, { env, descriptors }, prefix) => {
-      const starter = containerCommand({ ...job, descriptors }, argv, env)
+      const starter = containerCommand({ ...job, descriptors, isApp: true }, argv, env)
       const options = { user: null, limits: noLimits, tag }
       const command = dropPrivileges([...prefix, ...starter.argv], options, support)
       return { argv: command.argv, env: starter.env, tag }

@@ -19,6 +19,7 @@ import { nginx, redis } from './services.ts'
 import { withCluster } from './site.ts'
 import { runDifferential } from './differential.ts'
 import { runFirewalls } from './firewalls.ts'
+import { ownFilesPackages, runOwnFiles } from './own-files.ts'
 import { isolateHost, preparePodman } from './podman.ts'
 import { runRealApp } from './real-apps.ts'
 
@@ -29,6 +30,7 @@ const imageCases: Readonly<Record<string, Case['run']>> = {
   worker: (context) => runRealApp('worker', context),
   nginx: (context) => runImage(nginx, context),
   redis: (context) => runImage(redis, context),
+  'own-files': runOwnFiles,
   firewalls: runFirewalls
 }
 const cases = [...Object.keys(imageCases), 'activate']
@@ -48,13 +50,14 @@ function prepareImages(): void {
   run('apt-get', ['update'])
   if (missing.length > 0)
     run('apt-get', ['install', '--yes', '--no-install-recommends', ...missing])
-  const built = names.filter((name) => !['nginx', 'redis', 'firewalls', 'activate'].includes(name))
+  const built = names.filter((name) => ['differential', 'next', 'django', 'worker'].includes(name))
   if (built.length > 0) preparePodman(built)
   if (names.includes('firewalls')) {
     installPrograms({ busybox: 'busybox-static' })
     prepareContainers()
     firewallDownloads()
   }
+  if (names.includes('own-files')) ownFilesPackages()
   if (names.includes('redis')) redisPackages()
   if (names.includes('nginx'))
     for (const libssl of ['previous', 'newest'] as const) nginxPackages(libssl)

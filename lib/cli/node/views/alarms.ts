@@ -32,7 +32,7 @@ const descriptions: Partial<Readonly<Record<Code, string>>> = {
     'the installed release does not support an active era: the app waits for one that does',
   HASH_MISMATCH: 'files of the running release were modified: investigate; a restart restores them',
   NOT_PERSISTED:
-    'the app wrote into its release folder, and the next release will not see those files; delete them if they are not needed; otherwise list them under "persist" in ota.json',
+    'the app wrote into its release folder or container, and the next release will not see those files; delete them if they are not needed; otherwise list them under "persist" or "image.volumes" in ota.json',
   HEALTH_FAILED: 'the app is failing its health probes: see log/app.log in the home',
   CRASH_LOOP: 'the app is crashing repeatedly: see log/app.log in the home',
   APP_DOWN: 'the app is not running: see ota-node why',

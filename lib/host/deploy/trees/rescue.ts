@@ -2,9 +2,8 @@
 import { readdirSync, rmdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Disk } from '../../../core/base/ports.ts'
+import { rescuedFolder } from '../../container/rescue.ts'
 import { bestEffort } from '../../system/system-errors.ts'
-
-export const rescuedFolder = 'rescued'
 
 /** An unused path for files of `release`. They keep their relative paths below it. */
 export async function newRescuePath(disk: Disk, home: string, release: string): Promise<string> {

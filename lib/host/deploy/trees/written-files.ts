@@ -4,7 +4,8 @@ import { noop } from '../../../core/base/noop.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import { rescuedFolder } from './rescue.ts'
+import { rescuedFolder, rescuePrefix, unkeptFiles } from '../../container/rescue.ts'
+import { onDisk } from '../../system/system-errors.ts'
 import type { InstalledTrees } from './installed-trees.ts'
 import type { PersistentPaths } from './persistent-paths.ts'
 import type { HomeContext } from '../spec/installation.ts'
@@ -18,7 +19,7 @@ const leastIntervalMs = 30 * SECOND
 const idleFactor = 1_000
 const pathsMax = 16
 
-/** Watches for files that the app wrote into a release folder, which the next release will lack. */
+/** Watches for files that the app wrote into a release folder or a container, which the next release will lack. */
 export class WrittenFiles {
   readonly #deps: WrittenFilesDeps
   readonly #queue = new SerialQueue()
@@ -78,7 +79,10 @@ export class WrittenFiles {
       const tree = relative(home.path, home.tree(release))
       paths.push(written.filter((path) => !declared.includes(path)).map((path) => join(tree, path)))
     }
+    const inContainers = await onDisk('read', home.path, () => unkeptFiles(home.path, pathsMax))
+    paths.push(inContainers.map((path) => relative(home.path, path)))
     for (const name of await disk.list(join(home.path, rescuedFolder))) {
+      if (name.startsWith(rescuePrefix)) continue
       const folder = join(rescuedFolder, name)
       paths.push((await disk.list(join(home.path, folder))).map((path) => join(folder, path)))
     }

@@ -72,6 +72,43 @@ export function redisImage(layout: string, settings: readonly string[] = []): vo
   })
 }
 
+export const postgresPackages = (): string => debianWith('postgres', () => ['postgresql-15'])
+export const pythonPackages = (): string => debianWith('python', () => ['python3-django'])
+export const nodePackages = (): string => debianWith('node', () => ['nodejs', 'npm'])
+
+/** Creates its database in the volume at the first start, and listens on port 5432. */
+export function postgresImage(layout: string, files: Files = {}): void {
+  const data = '/var/lib/postgresql/data'
+  const start = `#!/bin/sh
+[ -s ${data}/PG_VERSION ] || { initdb -A trust && echo 'host all all all trust' >> ${data}/pg_hba.conf; }
+exec postgres -c 'listen_addresses=*'
+`
+  fs.cpSync(postgresPackages(), layout, { recursive: true })
+  addLayer(layout, (root) => {
+    writeFiles(root, { ...accounts('postgres', 999), 'usr/local/bin/start': start, ...files })
+    for (const path of [data, 'run/postgresql']) {
+      fs.mkdirSync(join(root, path), { recursive: true })
+      fs.chownSync(join(root, path), 999, 999)
+    }
+    fs.chmodSync(join(root, data), 0o700)
+  })
+  configure(layout, {
+    cmd: 'start',
+    env: [`${env}:/usr/lib/postgresql/15/bin`, `PGDATA=${data}`],
+    exposedports: '5432/tcp',
+    stopsignal: 'SIGINT',
+    user: 'postgres',
+    volume: data
+  })
+}
+
+/** Runs `cmd` in `/app` as root, with port 8000. */
+export function appImage(layout: string, base: string, cmd: readonly string[], files: Files): void {
+  fs.cpSync(base, layout, { recursive: true })
+  addLayer(layout, (root) => writeFiles(root, { ...accounts('app', 1000), ...files }))
+  configure(layout, { cmd, env, exposedports: '8000/tcp', workingdir: '/app' })
+}
+
 /** The host's BusyBox, serving `/www` on port 80 as the user `web`. It needs no download. */
 export function busyboxImage(layout: string, files: Files = {}): void {
   createLayout(layout)

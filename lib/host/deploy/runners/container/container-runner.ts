@@ -16,7 +16,8 @@ import {
   type ContainerJob
 } from '../../../container/job.ts'
 import { useLayer } from '../../../container/layer.ts'
-import { removeAbandoned, removeDeep } from '../../../container/remove.ts'
+import { removeAbandoned } from '../../../container/remove.ts'
+import { removeDeep } from '../../../container/rescue.ts'
 import { installedRuntime } from '../../../container/runtime.ts'
 import { onDisk } from '../../../system/system-errors.ts'
 import { containerCommand } from '../../../container/starter-command.ts'
