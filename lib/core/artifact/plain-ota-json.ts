@@ -9,12 +9,13 @@ import {
   expandShortForm,
   parseOtaJson,
   withoutEditorForms,
-  withPublishedKeys
+  withPublishedKeys,
+  type Expansion
 } from '../records/ota-json/editor-forms.ts'
 
 /** The full text of a file in the short form; null for any other file. */
-export function expandedOtaJson(bytes: Bytes): string | null {
-  return orNull(() => expandShortForm(parseOtaJson(bytes)), 'BAD_TREE')
+export function expandedOtaJson(bytes: Bytes, expansion?: Expansion): string | null {
+  return orNull(() => expandShortForm(parseOtaJson(bytes), expansion), 'BAD_TREE')
 }
 
 /** Returns `bytes` itself if there is nothing to change, or if the file is invalid. */

@@ -8,6 +8,7 @@ import { bundleBytesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { GIB, MIB } from '../../core/base/units.ts'
 import { packTree, type Pack } from '../../core/artifact/pack.ts'
+import { expandedOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import { hashFile, scanTree } from '../../core/artifact/scan.ts'
 import { unpackTree } from '../../core/artifact/unpack.ts'
 import type { Artifact, Source } from '../../core/records/authority/release.ts'
@@ -140,7 +141,7 @@ export async function buildRelease(workspace: BuildWorkspace, build: ReleaseBuil
   try {
     const opened = await openSource(workspace, build.bundle, build.source)
     const folder = await buildSource(workspace, opened)
-    const pack = await packBuilt(disk, folder, artifact.platform)
+    const pack = await packAsSigned(disk, folder, artifact)
     if (!equal(pack.treeDigest, artifact.treeDigest)) {
       if (build.mismatch !== undefined) throw build.mismatch(pack)
       const [have, need] = [toHex(pack.treeDigest), toHex(artifact.treeDigest)]
@@ -157,6 +158,23 @@ export async function buildRelease(workspace: BuildWorkspace, build: ReleaseBuil
   } finally {
     await removeWorkspace(workspace)
   }
+}
+
+/** A signer with a version before 0.34.0 has written out the short form of `ota.json` differently. */
+async function packAsSigned(
+  disk: Disk,
+  folder: string,
+  { platform, treeDigest: signed }: ReleaseBuild['artifact']
+): Promise<Pack> {
+  const pack = await packBuilt(disk, folder, platform)
+  const path = `${folder}/ota.json`
+  if (equal(pack.treeDigest, signed) || (await disk.stat(path))?.type !== 'file') return pack
+  const bytes = await disk.read(path)
+  const earlier = bytes && expandedOtaJson(bytes, { isUnmarked: true })
+  if (earlier === null) return pack
+  await disk.writeDurable(path, fromText(earlier))
+  const other = await packBuilt(disk, folder, platform)
+  return equal(other.treeDigest, signed) ? other : pack
 }
 
 /** Packs the build output. An invalid tree counts as a failed build. */

@@ -7,6 +7,7 @@ import { decodeSignedText } from '../../core/base/user-text.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
 import {
   blankScheduleTabs,
+  defaultClassSince,
   installerSince,
   progressSince
 } from '../../core/records/ota-json/editor-forms.ts'
@@ -26,7 +27,8 @@ export async function hasScheduleTabs(disk: Disk, folder: string): Promise<boole
 export async function renamedKeysSince(disk: Disk, folder: string): Promise<string | null> {
   const bytes = await disk.read(`${folder}/ota.json`, otaJsonBytesMax)
   if (bytes === null || plainOtaJson(bytes) === bytes) return null
-  const { metrics, requires } = decodeOtaJson(bytes)
+  const { metrics, requires, handover } = decodeOtaJson(bytes)
+  if (handover.isDefault && expandedOtaJson(bytes) !== null) return defaultClassSince
   if (requires.installer !== undefined) return installerSince
   return metrics?.read.some(({ progress }) => progress !== undefined) ? progressSince : null
 }

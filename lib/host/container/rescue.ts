@@ -89,14 +89,17 @@ async function readLayer({ home, name }: ContainerName): Promise<Layer | null> {
 /** A layer that cannot be read may hold data. */
 async function findData(layer: Layer, max: number): Promise<string[]> {
   const found: string[] = []
-  const isSkipped = (path: string): boolean => isScratch(path) || runtimeFolders.test(path)
   const isRead = await unlessUnreadable(async () => {
-    for await (const file of listFiles(layer.upper, isSkipped)) {
+    for await (const file of listFiles(layer.upper, isTemporary)) {
       if (file.stats.size === 0 || !(await isOwnFile(layer, file))) continue
       if (found.push(join(layer.upper, file.path)) >= max) return
     }
   })
   return isRead || found.length > 0 ? found : [layer.upper]
+}
+
+function isTemporary(path: string): boolean {
+  return isScratch(path) || runtimeFolders.test(path)
 }
 
 /** Whether the entry is a file whose content the next start would lack. */

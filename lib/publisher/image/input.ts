@@ -2,7 +2,8 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { OtaError, isOtaError, attempt } from '../../core/base/errors.ts'
 import { discardStagedInput, markStagedInput } from '../../host/builder/staged-inputs.ts'
-import { type Bytes } from '../../core/base/bytes.ts'
+import { fromText, type Bytes } from '../../core/base/bytes.ts'
+import { expandedOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { Disk } from '../../core/base/ports.ts'
@@ -14,7 +15,7 @@ import { rememberStaged } from '../pack/pack-work.ts'
 import { readingImage, showPath } from './errors.ts'
 import { archiveFiles, fileAt, folderFiles, type ImageFiles } from './image-files.ts'
 import { pullImage } from './pull.ts'
-import { holdsImage, selectImage, type SelectedImage } from './select.ts'
+import { holdsImage, selectImage, type Build, type SelectedImage } from './select.ts'
 import type { Losses } from './tree-plan.ts'
 import { readSmall } from './documents.ts'
 import { stageBuild, type StagedBuild } from './stage-build.ts'
@@ -106,13 +107,14 @@ async function stageTrees(
     const { files, image } = await readingImage(input, () =>
       select(operation, publisher, { location, local, platform, work, cached })
     )
-    const { files: sidecars, otaJson } = found ?? (await offerOtaJson(request, image, local))
+    const { files: written, otaJson } = found ?? (await offerOtaJson(request, image, local))
     const isIsolated = Boolean(otaJson.image?.isolation)
     if (found !== null) operation.out.detail(`using ${found.path}`)
     for (const text of image.skipped) operation.out.note(`left out of the release: ${text}`)
     const trees: ImageTree[] = []
     let lastLayer: string | undefined
     for (const [name, build] of image.builds) {
+      const sidecars = withVolumesKnown(written, build)
       const stage = { files, build, sidecars, isIsolated, cached, scratch: `${work}/new` }
       const staged = await readingImage(input, () => stageBuild(operation, publisher, stage))
       rememberStaged(publisher, staged.folder, { ...staged.content, stageAgain })
@@ -127,6 +129,14 @@ async function stageTrees(
     if (lastLayer !== undefined) await markStagedInput(publisher.disk, lastLayer)
     return trees
   })
+}
+
+/** The short form of `ota.json` chooses its handover by the volumes that the image declares. */
+function withVolumesKnown(files: FoundOtaJson['files'], { config }: Build): FoundOtaJson['files'] {
+  const bytes = files.get('ota.json')
+  const hasVolumes = config.config.Volumes.length > 0
+  const text = bytes && hasVolumes ? expandedOtaJson(bytes, { hasVolumes }) : null
+  return text === null ? files : new Map([...files, ['ota.json', fromText(text)]])
 }
 
 /** Spares an app's folder the work folder. */

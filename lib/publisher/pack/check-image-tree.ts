@@ -51,7 +51,7 @@ export async function checkImageTree(
   checkImageFiles(metadata, manifest.entries)
   const { volumes } = metadata.config
   const isLost = otaJson.state.class === 'none' && volumes.length > 0
-  const lost = `with state of class "none", the image's volumes are reset at each start: ${escapeText(volumes.join(', '))}`
+  const lost = `on nodes before 0.34.0, with state of class "none", the image's volumes are reset at each start: ${escapeText(volumes.join(', '))}`
   return {
     program: findProgram(metadata, imageSettings(otaJson, metadata.config)),
     warnings: isLost ? [lost] : []

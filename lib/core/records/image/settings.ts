@@ -25,7 +25,6 @@ export function imageSettings(ota: OtaJson, config: ImageConfig): ImageSettings 
     return [line.slice(0, equals), line.slice(equals + 1)] as const
   })
   const volumes = [...new Set([...config.volumes, ...(image?.volumes ?? [])])].toSorted()
-  const outermost = volumes.filter((path) => !volumes.some((other) => path.startsWith(`${other}/`)))
   return {
     entrypoint,
     argv: [...entrypoint, ...(start.length > 0 ? start : cmd)],
@@ -33,6 +32,6 @@ export function imageSettings(ota: OtaJson, config: ImageConfig): ImageSettings 
     user: image?.user ?? config.user,
     workdir: image?.workdir ?? (config.workdir || '/'),
     stopSignal: image?.stopSignal ?? (config.stopSignal || 'SIGTERM'),
-    volumes: ota.state.class === 'none' ? [] : outermost
+    volumes: volumes.filter((path) => !volumes.some((other) => path.startsWith(`${other}/`)))
   }
 }

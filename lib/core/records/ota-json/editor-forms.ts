@@ -85,13 +85,35 @@ function publishedKeyOf(path: readonly (string | number)[]): string | null {
 /** The first version that can pack the short form. */
 export const shortFormSince = '0.22.0'
 
+/** In `handover`, repeats a class that the author has not chosen. Older nodes ignore the key. */
+export const defaultClassKey = 'x-upswell-default'
+/** The first version that writes the key when it packs the short form. */
+export const defaultClassSince = '0.34.0'
+
+/** The fields of `handover` for a class that the author has not chosen. */
+export function defaultClass(hasFiles: boolean): Readonly<Record<string, string>> {
+  const kind = hasFiles ? 'exclusive' : 'overlap'
+  return { class: kind, [defaultClassKey]: kind }
+}
+
+export function namesStateFolder(text: string): boolean {
+  return /(?<!\$)\{state\}|\$\{?OTA_STATE_DIR\b/.test(text)
+}
+
 type JsonObject = ReadonlyMap<string, Json>
+
+export interface Expansion {
+  /** The image declares a volume. */
+  readonly hasVolumes?: boolean
+  /** As before 0.34.0, for a builder whose release was signed with such a version. */
+  readonly isUnmarked?: boolean
+}
 
 /**
  * Writes out the short form, in which `health` is a path; null for any other file. The text is part
- * of a tree's digest, so it must never change: builders of other versions have to reproduce it.
+ * of a tree's digest, so builders have to reproduce that of every version.
  */
-export function expandShortForm(file: Json): string | null {
+export function expandShortForm(file: Json, expansion: Expansion = {}): string | null {
   const given = objectOf(file)
   const path = given?.get('health')
   if (given !== null && path === undefined) refuseShortWithoutHealth(given)
@@ -111,7 +133,7 @@ export function expandShortForm(file: Json): string | null {
   if (typeof given.get('$schema') === 'string') fields.delete('$schema')
   fields.set('listen', listen)
   fields.set('health', { probe: { http: `${typeof name === 'string' ? name : 'http'}:${path}` } })
-  fields.set('handover', withDefaults(given.get('handover'), webHandover(given)))
+  fields.set('handover', withDefaults(given.get('handover'), webHandover(given, expansion)))
   if (!given.has('state')) fields.set('state', { class: 'external' })
   const lines = [...fields].map(([key, value]) => `  ${stringify(key)}: ${stringify(value)}`)
   return `{\n${lines.join(',\n')}\n}\n`
@@ -127,7 +149,7 @@ function refuseShortWithoutHealth(file: JsonObject): void {
 }
 
 /** Two versions run at once unless they would share files. The proxy then holds requests instead. */
-function webHandover(file: JsonObject): Record<string, Json> {
+function webHandover(file: JsonObject, expansion: Expansion): Record<string, Json> {
   const state = objectOf(file.get('state'))
   const hasFiles =
     file.has('persist') ||
@@ -138,10 +160,14 @@ function webHandover(file: JsonObject): Record<string, Json> {
   const needsBytes =
     Array.isArray(listen) && listen.some((entry: Json) => objectOf(entry)?.has('proxyProtocol'))
   const takesSockets = (file.get('level') ?? 0) !== 0
-  return {
-    class: hasFiles && state?.get('shared') !== true ? 'exclusive' : 'overlap',
-    proxy: needsBytes ? 'bytes' : takesSockets ? 'off' : 'hold'
-  }
+  const proxy = needsBytes ? 'bytes' : takesSockets ? 'off' : 'hold'
+  const isShared = state?.get('shared') === true
+  if (isShared || objectOf(file.get('handover'))?.has('class') || expansion.isUnmarked)
+    return { class: hasFiles && !isShared ? 'exclusive' : 'overlap', proxy }
+  const usesState = [...file].some(
+    ([key, value]) => !key.startsWith('x-') && namesStateFolder(stringify(value))
+  )
+  return { ...defaultClass(hasFiles || usesState || expansion.hasVolumes === true), proxy }
 }
 
 /** Anything but an object is left for the decoder to report. */

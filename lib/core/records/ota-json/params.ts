@@ -100,7 +100,7 @@ export function restartFor(params: Params, changed: readonly string[]): Restart 
 
 /** For a comparison, in which a default that is written out is no change. */
 export function comparableSettings(ota: OtaJson): OtaJson {
-  const { isWarmExplicit: _, ...handover } = ota.handover
+  const { isWarmExplicit: _, isDefault: __, ...handover } = ota.handover
   return { ...ota, handover }
 }
 

@@ -1,6 +1,7 @@
 /** Reads the `listen`, `health`, `handover` and `verify` sections of `ota.json`. Errors are `BAD_TREE`. */
 import { portVariable, readStart, type CommandScope } from './commands.ts'
 import { namePattern, orEmpty, type Field } from './field.ts'
+import { defaultClassKey } from './editor-forms.ts'
 import type { Handover, Listen, OtaJson, PeerTest } from './types.ts'
 import { defaultProbe, readProbe, type ProbeScope } from './probes.ts'
 
@@ -55,6 +56,7 @@ export function readHandover(field: Field, listen: readonly Listen[]): Handover 
   const needsProxy = listen.some(({ containerPort }) => containerPort !== undefined)
   const get = orEmpty(field).object(
     'class',
+    defaultClassKey,
     'split',
     'warm',
     'observe',
@@ -68,8 +70,11 @@ export function readHandover(field: Field, listen: readonly Listen[]): Handover 
   )
   const drainMaxMs = get('drainMax').or(null, (value) => value.seconds(0, 3_600))
   const maxPauseMs = get('maxPause').or(null, (value) => value.seconds(0, 3_600))
+  const [kind, suggested] = [get('class').or('exclusive', readClass), get(defaultClassKey)]
   return {
-    class: get('class').or('exclusive', (value) => value.oneOf('overlap', 'exclusive')),
+    class: kind,
+    // An author who changes the class has chosen it.
+    ...(suggested.or(null, readClass) === kind && { isDefault: true }),
     split: get('split').or(false, (value) => value.bool()),
     warmMs: get('warm').or(defaultWarmMs, (value) => value.seconds(0, 3_600)),
     ...get('warm').or({}, () => ({ isWarmExplicit: true })),
@@ -85,6 +90,10 @@ export function readHandover(field: Field, listen: readonly Listen[]): Handover 
     ),
     ...get('trustedProxies').or({}, (value) => ({ trustedProxies: value.set(64, readPeers) }))
   }
+}
+
+function readClass(field: Field): Handover['class'] {
+  return field.oneOf('overlap', 'exclusive')
 }
 
 function readStopLimit(limit: Field, label: Field): Pick<Handover, 'maxUnavailable' | 'groupBy'> {

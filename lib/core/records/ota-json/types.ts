@@ -120,6 +120,8 @@ export interface Kind {
 
 export interface Handover {
   readonly class: 'overlap' | 'exclusive'
+  /** Present if packing or the suggestion has chosen the class, and not the author. */
+  readonly isDefault?: true
   readonly split: boolean
   readonly warmMs: number
   /** Present if the file sets `warm`. */

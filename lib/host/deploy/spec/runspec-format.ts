@@ -1,5 +1,6 @@
 import * as json from '../../../core/records/json-format.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
+import type { OwnFiles } from '../../../core/records/ota-json/own-files.ts'
 import { stopTargets } from '../../../core/records/ota-json/stop-target.ts'
 import { stopSignals } from '../../launcher/types.ts'
 import {
@@ -38,6 +39,13 @@ const probe: json.Format<Probe> = json.tagged('tag', {
   tcp: { listen: json.string, proxyProtocol },
   command: { run: strings },
   alive: { aliveMs: json.number }
+})
+
+const ownFiles: json.Format<OwnFiles> = json.tagged('kind', {
+  'state-folder': {},
+  persist: {},
+  volumes: {},
+  written: { path: json.string }
 })
 
 const furtherProcess = json.struct({
@@ -121,6 +129,10 @@ const stored = json.struct({
   /** 0: none. */
   watchdogMs: json.withDefault(json.number, 0),
   handover: json.oneOf('overlap', 'exclusive'),
+  /** Why the handover is exclusive, if neither the author nor the operator has chosen that. */
+  ownFiles: json.optional(ownFiles),
+  /** Set if the handover becomes exclusive once the app writes files. */
+  watchesWrites: json.optional(json.boolean),
   split: json.withDefault(json.boolean, false),
   warmMs: json.number,
   /** Set if the release chose `warm`. Daemons before 0.30.0 did not record that. */

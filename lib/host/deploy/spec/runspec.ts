@@ -6,6 +6,7 @@ import type { Disk } from '../../../core/base/ports.ts'
 import { DAY } from '../../../core/base/units.ts'
 import { isReservedEnv } from '../../../core/records/ota-json/commands.ts'
 import { decodeOtaJson } from '../../../core/records/ota-json/decode.ts'
+import { declaredFiles } from '../../../core/records/ota-json/own-files.ts'
 import { describeNeed, findUnmet } from '../../../core/records/ota-json/requirements.ts'
 import type { Argv, OtaJson } from '../../../core/records/ota-json/types.ts'
 import type { CheckRequirement } from '../../../core/cutover/state.ts'
@@ -126,6 +127,8 @@ export interface Candidate {
   readonly release: string
   readonly ota: OtaJson
   readonly deadlines?: Deadlines | null
+  /** Those of an image. */
+  readonly volumes?: readonly string[]
 }
 
 /** Throws `NOT_ELIGIBLE` if this node cannot or may not run the release. */
@@ -145,7 +148,7 @@ export function makeRunSpec(candidate: Candidate, local: LocalApp, facts: HostFa
 
 /** Throws `CONFIG_INVALID` for a reserved environment variable. */
 export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
-  const { ota, release } = candidate
+  const { ota, release, volumes = [] } = candidate
   for (const name of Object.keys(local.env)) {
     if (isReservedEnv(name)) {
       throw new OtaError('CONFIG_INVALID', `[app] env may not set the reserved variable ${name}`)
@@ -178,9 +181,10 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     ...(health.timeoutMs !== undefined && { timeoutMs: health.timeoutMs }),
     badForMs: health.badForMs,
     watchdogMs: health.watchdogMs,
+    ...handoverClass(candidate, local),
     ...handoverSettings(candidate, local),
     schema: ota.state.schema,
-    stateClass: ota.state.class,
+    stateClass: ota.state.class === 'none' && volumes.length > 0 ? 'external' : ota.state.class,
     limits: {
       ...lowerLimits(ota.limits, local.limits),
       disk: minLimit(ota.limits.disk, local.limits.disk)
@@ -240,14 +244,30 @@ function listenSettings(
   }
 }
 
-/** Never forces `overlap` on an exclusive release. The plan can only lengthen the trial. */
+/** Never forces `overlap` on an exclusive release. */
+function handoverClass(
+  { ota, volumes = [] }: Candidate,
+  local: LocalApp
+): Pick<RunSpec, 'handover' | 'ownFiles' | 'watchesWrites'> {
+  const { handover, state } = ota
+  if (local.handover === 'exclusive') return { handover: 'exclusive' }
+  if (local.handover === 'overlap' && handover.class === 'overlap') return { handover: 'overlap' }
+  const variables = Object.entries(local.env).filter(([name]) => !local.literalEnv?.includes(name))
+  const words = [...(local.command ?? []), ...(local.args ?? [])]
+  const settings = [...words, ...variables.map(([, value]) => value)]
+  const ownFiles = declaredFiles(ota, { volumes, settings })
+  if (ownFiles !== null) return { handover: 'exclusive', ownFiles }
+  const watchesWrites = handover.isDefault === true && !state.shared
+  return { handover: handover.class, ...(watchesWrites && { watchesWrites }) }
+}
+
+/** The plan can only lengthen the trial. */
 function handoverSettings(
   { ota, deadlines }: Candidate,
   local: LocalApp
 ): Pick<
   RunSpec,
   | 'startTimeoutMs'
-  | 'handover'
   | 'split'
   | 'warmMs'
   | 'isWarmExplicit'
@@ -258,12 +278,10 @@ function handoverSettings(
   | 'maxPauseMs'
 > {
   const { handover } = ota
-  const exclusive = handover.class === 'exclusive' || local.handover === 'exclusive'
   const trialMs = deadlines?.trialMs ?? 0
   const startMs = deadlines?.startMs ?? Infinity
   return {
     startTimeoutMs: Math.min(ota.startTimeoutMs, startMs),
-    handover: exclusive ? 'exclusive' : 'overlap',
     split: handover.split,
     warmMs: handover.warmMs,
     ...(handover.isWarmExplicit && { isWarmExplicit: true }),

@@ -1,6 +1,6 @@
 // The short form of ota.json, and the full text that a release carries in its place.
 import test from 'brittle'
-import { plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
+import { expandedOtaJson, plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
 import { fromText, toText } from '../../../../lib/core/base/bytes.ts'
 import { attempt, isOtaError } from '../../../../lib/core/base/errors.ts'
 import { otaJsonBytesMax } from '../../../../lib/core/base/limits.ts'
@@ -9,6 +9,7 @@ import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 const short = { name: 'shop', start: ['node', 'server.js'], health: '/up' }
 const bytesOf = (fields: object) =>
   fromText(JSON.stringify({ ...short, ...fields }).replace('\u007f', '\\u007f'))
+const isDefault = (handover: object) => decodeOtaJson(bytesOf({ handover })).handover.isDefault
 const entry = { name: 'main', default: '0.0.0.0:80' }
 
 /** Each addition, with the class and proxy of the handover that it leads to. */
@@ -25,6 +26,12 @@ const additions: readonly (readonly [object, string])[] = [
   [{ persist: { folders: ['a'] }, state: { class: 'external', shared: true } }, 'overlap hold'],
   [{ state: { class: 'append-only' } }, 'exclusive hold'],
   [{ state: { class: 'snapshot' }, check: { run: ['a'] } }, 'exclusive hold'],
+  [{ start: ['a', '--data={state}/a'] }, 'exclusive hold'],
+  [{ env: { DATA: '{state}' } }, 'exclusive hold'],
+  [{ processes: { worker: { start: ['sh', '-c', 'a $OTA_STATE_DIR'] } } }, 'exclusive hold'],
+  [{ env: { DATA: '{state}' }, handover: { class: 'overlap' } }, 'overlap hold'],
+  [{ env: { DATA: '{state}' }, state: { class: 'external', shared: true } }, 'overlap hold'],
+  [{ 'x-note': '{state}' }, 'overlap hold'],
   [{ start: undefined, image: {} }, 'overlap hold'],
   [{ image: { volumes: ['/data'] }, listen: [{ ...entry, containerPort: 80 }] }, 'exclusive hold'],
   [{ processes: { worker: { start: ['a'] } }, env: { A: 'é "\\' } }, 'overlap hold'],
@@ -38,13 +45,25 @@ test('the published text of the short form never changes, since builders reprodu
   "start": ["node", "server.js"],
   "health": {"probe": {"http": "http:/up"}},
   "listen": [{"name": "http", "default": "127.0.0.1:8080"}],
-  "handover": {"class": "overlap", "proxy": "hold"},
+  "handover": {"class": "overlap", "x-upswell-default": "overlap", "proxy": "hold"},
   "state": {"class": "external"}
 }
 `
   const edited = `\ufeff// note\r\n${JSON.stringify(short, null, 4).replace(/\n}/, ',}')}`
   for (const bytes of [bytesOf({}), fromText(edited), Buffer.from(edited, 'utf16le')])
     t.is(toText(plainOtaJson(bytes)), full)
+  const unmarked = full.replace(' "x-upswell-default": "overlap",', '')
+  t.is(expandedOtaJson(bytesOf({}), { isUnmarked: true }), unmarked, 'as before 0.34.0')
+  t.is(expandedOtaJson(bytesOf({}), { hasVolumes: true }), full.replaceAll('overlap', 'exclusive'))
+})
+
+test('only a class that the author has not chosen is marked', (t) => {
+  t.ok(isDefault({ warm: 1 }) && isDefault({ class: 'overlap', 'x-upswell-default': 'overlap' }))
+  t.absent(isDefault({ class: 'overlap' }))
+  t.absent(
+    isDefault({ class: 'overlap', 'x-upswell-default': 'exclusive' }),
+    'an edited suggestion'
+  )
 })
 
 test('a release carries the full form, which means the same and is packed unchanged', (t) => {

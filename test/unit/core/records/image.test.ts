@@ -129,7 +129,7 @@ test('ota.json overrides the image', (t) => {
   t.alike(settings({ start }).argv, ['/entry', ...start])
   t.alike(settings({ image: { entrypoint: ['/other'] } }).argv, ['/other'])
   t.alike(settings({ image: { volumes: ['/data/', '/logs'] } }).volumes, ['/data', '/logs'])
-  t.alike(settings({ state: { class: 'none' } }).volumes, [])
+  t.alike(settings({ state: { class: 'none' } }).volumes, ['/data/cache'])
   t.is(settings({ stop: { signal: 'SIGTERM' } }).stopSignal, 'SIGTERM')
   t.is(settings({ env: { A: 'x' } }).env['A'], 'x')
 })

@@ -64,11 +64,11 @@ export async function createContainerSpec(
   local: LocalApp,
   site: Site
 ): Promise<RunSpec> {
-  const spec = mergeRunSpec(candidate, local)
   const config = await readImageConfig(site, candidate.release)
   const start = local.command ?? candidate.ota.start
   const ota = { ...candidate.ota, start: start.map(expandPaths) }
   const { argv: command, env, user, workdir, volumes, stopSignal } = imageSettings(ota, config)
+  const spec = mergeRunSpec({ ...candidate, volumes }, local)
   // Without `start`, the operator's arguments follow the image's own command.
   const argv = withArguments(command, spec.args?.map(expandPaths) ?? [])
   if (argv.length === 0) {
