@@ -8,8 +8,8 @@ import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 const handoverMs = 90 * SECOND
 
 /**
- * `revoked`: the signers have revoked this node's slot. `invalid`: its whole invite has ended, or
- * another node claims its slot. That can be so for every server at once.
+ * `revoked`: the signers have revoked this node's slot, or its peers refuse it. `invalid`: its whole
+ * invite has ended, or another node claims its slot. That can be so for every server at once.
  */
 export type OwnMembership = 'valid' | 'revoked' | 'invalid'
 

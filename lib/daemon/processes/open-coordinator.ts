@@ -58,5 +58,7 @@ function ownMembership({
   const { invite, slot } = decoded.certificate
   if (revokedSlotsOf(trustState, invite)?.includes(slot) === true) return 'revoked'
   const hasEnded = checkMembershipTerms(trustState, decoded)?.code === 'NOT_ELIGIBLE'
+  // Cut off from its peers, it would take itself for the only server.
+  if (hasEnded && trustState.trust?.body.access === 'members') return 'revoked'
   return hasEnded || pool.isContested(pair.key) ? 'invalid' : 'valid'
 }

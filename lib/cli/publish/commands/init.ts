@@ -189,7 +189,7 @@ async function writeFirstInvite(
   const options = { slots, labels: [], notAfterMs: 0, nowMs: publisher.clock.wallMs(), addresses }
   const authority = await requireAuthority(publisher)
   await issueInvites(context, publisher, [path], { key, formerReaders: [], options, authority })
-  context.out.note(`move ${path} to your secret store: keep it out of the app and of Git`)
+  context.out.note(`move ${path} to your secret store`)
   context.out.note(`next: ota-publish release DIR, and on each node: ota-node setup ${path}`)
 }
 
@@ -257,7 +257,8 @@ function draftTrust(context: CommandContext, publisher: PublisherContext, signer
     brake: flags.count('brake', 1, MEMBERS_MAX),
     attest: flags.count('attest', 0, MEMBERS_MAX),
     membership: isOpen ? 'open' : 'enrolled',
-    access: flags.choice('access', ['any', 'members']) ?? 'any',
+    access:
+      flags.choice('access', ['any', 'members']) ?? (isPrivateAsked(context) ? 'members' : 'any'),
     isPrivate: isPrivateAsked(context),
     expiresMs: flags.duration('expires') ?? EXPIRES_MS,
     allowSplit: flags.has('allow-split'),
