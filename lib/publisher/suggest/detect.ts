@@ -37,6 +37,9 @@ const buildWrappers = new Set(['mvnw', 'mvnw.cmd', 'gradlew', 'gradlew.bat', 'co
 const notProgram = /\.(?:so(?:\.\d+)*|node|html?|md|txt)$/
 /** What a script for Node has and one for a browser does not. */
 const serverCode = /\brequire\(|['"]node:|\bprocess\.|\.listen\(/
+/** The number that stands in for `PORT`, and not a radix, a backlog or part of an address. */
+const portDefault =
+  /\bPORT\b(?:['"]\s*,\s*(?:default\s*=\s*)?|['"\]!]*(?:,\s*10\s*)?\)*\s*(?:\|\||\?\?|or\b|:?[-=]|:)\s*)['"]?(\d{2,5})\b(?!\.\d)/
 /** Signs of a plain HTTP server, and of one for TLS or another protocol, in a script. */
 const httpServer = /\bhttp['")]*\.createServer\(|\bHTTPServer\(/
 const otherServer =
@@ -148,7 +151,7 @@ async function guessScript(
 function portInSource(source: string): Port {
   // Only a program that takes its port from the environment can run behind the proxy.
   if (/env[^\n]{0,16}\bPORT\b|\$\{?PORT\b|^(?:next start|react-router-serve)\s*$/m.test(source)) {
-    const number = Number(/\bPORT\b[^\n\d;]{1,12}(\d{2,5})\b/.exec(source)?.[1] ?? 0) || null
+    const number = Number(portDefault.exec(source)?.[1] ?? 0) || null
     const isHttp = httpServer.test(source) || (!otherServer.test(source) && isLikelyHttp(number))
     return { tag: 'proxied', number, isHttp, isAssumed: !httpServer.test(source) }
   }
