@@ -4,6 +4,7 @@ import { escapeText } from '../../core/base/format-text.ts'
 import { unpackFiles, unpackInput } from '../../host/builder/unpack-input.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import { stageImage, type ImageRequest, type ImageTree } from '../../publisher/image/input.ts'
+import type { AllowedSecrets } from '../../publisher/operations/check-contents.ts'
 import type { CommandContext } from '../shared/program.ts'
 
 export interface InputTree extends Omit<ImageTree, 'platform'> {
@@ -34,6 +35,12 @@ export async function resolveTrees(
   const folder = await resolveFolder(context, publisher, request.input)
   return [{ folder, platform: request.platform, label: null, dropped: {} }]
 }
+
+export function allowedSecrets({ flags }: CommandContext): AllowedSecrets {
+  return flags.has('allow-secrets') || flags.list('allow-secret')
+}
+
+export const allowSecretsHint = 'pass --allow-secret PATH or --allow-secrets'
 
 async function resolveFolder(
   { flags, out }: CommandContext,

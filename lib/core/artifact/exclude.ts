@@ -25,7 +25,7 @@ export async function applyExclusions(
   const disk = await applyExecFile(source, folder)
   const lines = [...((await readPatterns(disk, folder, ignoreFile)) ?? []), ...patterns]
   if (lines.length === 0) return { disk, excluded: [] }
-  const matches = compile(lines)
+  const matches = compile(lines, 'ignored')
   const excluded: string[] = []
   const visit = async (prefix: string): Promise<void> => {
     for (const name of await disk.list(`${folder}/${prefix}`)) {
@@ -44,11 +44,21 @@ export async function applyExclusions(
   return { disk: { ...disk, list }, excluded }
 }
 
+/** Tests whether a line with `!` matches a path itself. Expects a slash after that of a folder. */
+export async function readIncludes(
+  disk: Disk,
+  folder: string,
+  patterns: readonly string[]
+): Promise<(path: string) => boolean> {
+  const lines = [...((await readPatterns(disk, folder, ignoreFile)) ?? []), ...patterns]
+  return compile(lines, 'unignored')
+}
+
 /** With `.otaexec`, exactly the files it matches are executable, on every platform. */
 async function applyExecFile(disk: Disk, folder: string): Promise<Disk> {
   const lines = await readPatterns(disk, folder, execFile)
   if (lines === null) return disk
-  const matches = compile(lines)
+  const matches = compile(lines, 'ignored')
   const stat: Disk['stat'] = async (path) => {
     const found = await disk.stat(path)
     if (found?.type !== 'file' || !path.startsWith(`${folder}/`)) return found
@@ -58,10 +68,13 @@ async function applyExecFile(disk: Disk, folder: string): Promise<Disk> {
 }
 
 /** The result expects a slash after the path of a folder. */
-function compile(lines: readonly string[]): (path: string) => boolean {
+function compile(
+  lines: readonly string[],
+  verdict: 'ignored' | 'unignored'
+): (path: string) => boolean {
   const patterns = lines.flatMap((line) => [...new Set([line, normalize(line)])])
   const rules = ignore({ ignorecase: false, allowRelativePaths: true }).add(patterns.map(byteWise))
-  return (path) => rules.ignores(byteWise(path))
+  return (path) => rules.test(byteWise(path))[verdict]
 }
 
 /** Git matches bytes, so each byte outside ASCII becomes a letter of its own. */

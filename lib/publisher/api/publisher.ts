@@ -12,7 +12,8 @@ import { assert } from '../../core/base/assert.ts'
 import { unpackInput } from '../../host/builder/unpack-input.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
-import { withPeer, withSession } from '../network/peer-session.ts'
+import { withPeer, withSession, type PeerSession } from '../network/peer-session.ts'
+import { contentsOf, refuseIgnored, refuseSecrets } from '../operations/check-contents.ts'
 import type { SyncResult } from '../network/sync-need.ts'
 import { syncHome } from '../network/sync-home.ts'
 import type { PublisherContext, Operation } from '../context.ts'
@@ -24,14 +25,7 @@ import { checkFileKind } from '../keys/file-kinds.ts'
 import { draftFromStatement, draftName, encodeDraftRequest, type Draft } from '../drafts/request.ts'
 import { decodePackFile, encodePackFile } from '../pack/pack.ts'
 import { draftRelease, withOtaJson } from '../operations/propose.ts'
-import {
-  finishPack,
-  refuseSecrets,
-  scanFolder,
-  type PackResult,
-  type PatchSettings,
-  type ScannedFolder
-} from '../operations/pack.ts'
+import { finishPack, scanFolder, type PackResult, type ScannedFolder } from '../operations/pack.ts'
 import { loadTrusts, signWithKey } from '../operations/sign.ts'
 import { openContext } from '../open-context.ts'
 import { isAheadOfHome, publishCommit, verifySigned } from '../operations/commit.ts'
@@ -118,15 +112,18 @@ async function pack(home: Home, path: string, options: PackOptions): Promise<Pac
   const scanned: ScannedFolder[] = []
   for (const tree of trees)
     scanned.push(await scanFolder(operation, publisher, { ...tree, exclude }))
-  for (const tree of scanned)
-    if (allowSecrets !== true) refuseSecrets(tree, allowSecrets || [], 'in allowSecrets')
+  const contents = scanned.map((tree) => contentsOf(tree, path, allowSecrets || []))
+  for (const one of contents) refuseSecrets(one, 'in allowSecrets')
   const settings = {
     enabled: patchFrom !== false,
     from: patchFrom || [],
     memoryBytes: null,
     compression
   }
-  const finish = async (finder: Pick<PatchSettings, 'findTrees'>) => {
+  const finish = async (session?: PeerSession) => {
+    for (const one of contents)
+      await refuseIgnored(operation, { publisher, ...(session && { session }) }, one)
+    const finder = session && { findTrees: baseTreeFinder(operation, session) }
     const results: PackResult[] = []
     for (const tree of scanned)
       results.push(await finishPack(operation, publisher, tree, { ...settings, ...finder }))
@@ -134,10 +131,8 @@ async function pack(home: Home, path: string, options: PackOptions): Promise<Pac
   }
   const results =
     settings.enabled && (await readJoin(publisher)) !== null
-      ? await withSession(operation, await sessionOptions(home), (session) =>
-          finish({ findTrees: baseTreeFinder(operation, session) })
-        )
-      : await finish({})
+      ? await withSession(operation, await sessionOptions(home), finish)
+      : await finish()
   const [first, ...others] = results.map(describePack)
   assert(first !== undefined, 'there is a tree')
   const text = toText(encodePackFile(results.map(({ file }) => file)))

@@ -104,7 +104,7 @@ export async function makeInvite(
 }
 
 /**
- * Writes a new owner-only file. The invite is recorded in the home first, so it can be revoked
+ * Writes a new owner-only file, which git ignores. The invite is recorded in the home first, so it can be revoked
  * after the file is lost.
  */
 export async function writeInvite(
@@ -117,6 +117,7 @@ export async function writeInvite(
   const line = `${toZ32(invite.network)} ${toZ32(invite.invite)} ${invite.slots}\n`
   await publisher.disk.append(invitesPath(publisher), fromText(line))
   await publisher.disk.create(path, toLine(file), 0o600)
+  await (await import('../pack/git.ts')).keepOutOfGit(publisher.disk, path)
 }
 
 export async function refuseExisting({ disk }: PublisherContext, path: string): Promise<void> {

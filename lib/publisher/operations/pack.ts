@@ -2,7 +2,7 @@
 import { withPlainOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import { OtaError, orNull } from '../../core/base/errors.ts'
 import { needsUpswell } from '../../core/base/package-version.ts'
-import { escapeText, listFirst } from '../../core/base/format-text.ts'
+import { escapeText } from '../../core/base/format-text.ts'
 import { clientAddressWarnings } from '../../core/records/ota-json/client-address.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import { anyPlatform } from '../../core/records/authority/platforms.ts'
@@ -117,24 +117,6 @@ async function defaultPlatform(publisher: PublisherContext, folder: string): Pro
   return otaJson !== null && isDataRelease(otaJson) ? anyPlatform : thisPlatform()
 }
 
-/** Throws `BAD_TREE` for likely secrets outside the `allowed` files and folders. */
-export function refuseSecrets(
-  { secrets, image }: ScannedFolder,
-  allowed: readonly string[],
-  remedy: string
-): void {
-  const prefixes = allowed.map((path) => `${path.replace(/^\.\//, '').replace(/\/$/, '')}/`)
-  const found = secrets.filter(
-    ({ path }) => !prefixes.some((prefix) => `${path}/`.startsWith(prefix))
-  )
-  if (found.length === 0) return
-  const names = found.map(({ path, kind }) => `${escapeText(path)} (${kind})`)
-  throw new OtaError('BAD_TREE', `refusing to publish likely secrets: ${listFirst(names, 10)}`, {
-    hint: `every node could read them: list them in ${image === null ? '.otaignore' : '.dockerignore'}, or ${remedy}`,
-    facts: { secrets: found.length }
-  })
-}
-
 /** Makes the patches and caches what `commit` needs. */
 export async function finishPack(
   operation: Operation,
@@ -225,17 +207,23 @@ function missingTreeError({ out }: Operation, { base, why: reason }: MissingTree
 /** Extensions that identify an argument as a script. */
 const scripts = /\.(c?js|mjs|py|sh|rb|pl|php|jar|wasm)$/
 
-/**
- * Returns the program or script in `start` that is missing from the tree. Returns null if it exists
- * or cannot be determined.
- */
-export function missingProgram({ start }: Pick<OtaJson, 'start'>, tree: Manifest): string | null {
+/** The path in the tree of the program or script that a command runs, if it names one. */
+export function programPath(start: readonly string[]): string | null {
   const first = start[0] === 'env' ? start.findIndex((word, i) => i > 0 && !word.includes('=')) : 0
   const [program = '', ...args] = start.slice(first)
   const script = args.find((arg) => !arg.startsWith('-')) ?? ''
   const named = program.includes('/') ? program : scripts.test(script) ? script : ''
   const path = named.replace(/^(\.|\{tree\})\//, '')
-  if (path === '' || /^\/|\.\.|[{$]/.test(path)) return null
+  return path === '' || /^\/|\.\.|[{$]/.test(path) ? null : path
+}
+
+/**
+ * Returns the program or script in `start` that is missing from the tree. Returns null if it exists
+ * or cannot be determined.
+ */
+export function missingProgram({ start }: Pick<OtaJson, 'start'>, tree: Manifest): string | null {
+  const path = programPath(start)
+  if (path === null) return null
   const isFound = tree.entries.some(
     (entry) => entry.path === path || (entry.tag === 'link' && path.startsWith(`${entry.path}/`))
   )

@@ -5,6 +5,7 @@ import { orNull } from '../../core/base/errors.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { KIB } from '../../core/base/units.ts'
 import { hash } from '../../core/trust/hash.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
 import { containerPath, isImageTree, ownEntries } from './image-tree-paths.ts'
 
 /** A path in a release that probably should not be published. In an image, it is absolute. */
@@ -27,11 +28,18 @@ const nameRules: Rules = [
 const contentRules: Rules = [
   // Something must follow on the next line: code that parses keys contains the header alone.
   [/-----BEGIN [A-Z\d ]*PRIVATE KEY(?: BLOCK)?-----(?:\s|\\[rn])+[\w+/]/, 'private key'],
-  [/^upswell\/key\/1/, 'private key'],
-  [/^upswell\/invite\/1/, 'credentials'],
+  [ownFile('upswell/key/1'), 'private key'],
+  [ownFile('upswell/invite/1'), 'credentials'],
+  // Bundler's login for a host, whose dots it writes as two underscores.
+  [/^BUNDLE_(?!BUILD__|MIRROR__|LOCAL__|GEM__)\w+__(?:COM|ORG|NET|IO|DEV)\w*: /m, 'credentials'],
   [/^(?:\/\/\S+:)?_(?:authToken|auth|password)=[^$\s"]/m, 'credentials']
 ]
 const contentBytesMax = 256 * KIB
+
+/** Upswell writes its files in z-base-32, whose last letter here depends on what follows. */
+function ownFile(head: string): RegExp {
+  return new RegExp(`^(?:${head}|${toZ32(fromText(head)).slice(0, -1)})`)
+}
 
 /** `release` asks twice: when it packs and in the review. */
 const results = new WeakMap<

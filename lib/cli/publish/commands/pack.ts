@@ -8,7 +8,12 @@ import { checkOutputPath } from '../../../net/offline/check-output-path.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { parseSize } from '../../../core/base/quantities.ts'
 import { createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
-import { resolveTrees } from '../input-trees.ts'
+import {
+  contentsOf,
+  refuseIgnored,
+  refuseSecrets
+} from '../../../publisher/operations/check-contents.ts'
+import { allowedSecrets, allowSecretsHint, resolveTrees } from '../input-trees.ts'
 import { lintText, packData, packLines, noteExcluded, warnOfSecrets } from '../output/pack.ts'
 import { finishPack, scanFolder, type PatchSettings } from '../../../publisher/operations/pack.ts'
 
@@ -37,6 +42,9 @@ export async function pack(context: CommandContext): Promise<CommandResult> {
     const exclude = flags.list('exclude')
     const packed = await scanFolder(context, publisher, { folder, platform, exclude })
     noteExcluded(out, packed.excluded)
+    const contents = contentsOf(packed, args[0] ?? '', allowedSecrets(context))
+    refuseSecrets(contents, allowSecretsHint)
+    await refuseIgnored(context, { publisher }, contents)
     path ??= `${packed.otaJson.name}${trees.length === 1 ? `-${packed.file.artifact.platform}` : ''}.pack`
     results.push({ ...(await finishPack(context, publisher, packed, settings)), packed, dropped })
   }

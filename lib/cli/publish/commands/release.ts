@@ -4,7 +4,12 @@ import { OtaError, isOtaError, orNull } from '../../../core/base/errors.ts'
 import { MIB } from '../../../core/base/units.ts'
 import { readPatchSettings } from './pack.ts'
 import { readPacks } from './propose.ts'
-import { resolveTrees, type InputTree } from '../input-trees.ts'
+import {
+  contentsOf,
+  refuseIgnored,
+  refuseSecrets
+} from '../../../publisher/operations/check-contents.ts'
+import { allowedSecrets, allowSecretsHint, resolveTrees, type InputTree } from '../input-trees.ts'
 import { noteExcluded } from '../output/pack.ts'
 import { offerForImage, offerOtaJson } from '../release/offer-ota-json.ts'
 import {
@@ -27,12 +32,7 @@ import {
 } from '../../../publisher/drafts/request.ts'
 import { warnOfOlderNodes } from '../../../publisher/fleet/node-versions.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
-import {
-  finishPack,
-  refuseSecrets,
-  scanFolder,
-  type ScannedFolder
-} from '../../../publisher/operations/pack.ts'
+import { finishPack, scanFolder, type ScannedFolder } from '../../../publisher/operations/pack.ts'
 import {
   releaseOf,
   type ReleaseContent,
@@ -47,6 +47,7 @@ import { decodeAnswer } from '../../../core/records/signer-exchange.ts'
 import { heldReleases } from '../../../core/trust/state/derive-state.ts'
 import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
 import { refusePreRelease } from '../../../publisher/drafts/release.ts'
+import type { OwnBuild } from '../../../publisher/review/review.ts'
 import { readOtaJson } from '../../../publisher/pack/pack.ts'
 
 /** `release`: takes a folder or image, or a request that awaited signatures, all the way to the nodes. */
@@ -97,27 +98,32 @@ export async function release(context: CommandContext): Promise<CommandResult> {
     const answered = await findAnswered(publisher, answers[0], scanned)
     return await resume(context, publisher, settings, { ...answered, finish })
   }
-  for (const tree of flags.has('allow-secrets') ? [] : all) {
-    refuseSecrets(tree, flags.list('allow-secret'), 'pass --allow-secret PATH or --allow-secrets')
-  }
+  const contents = all.map((tree) => contentsOf(tree, input, allowedSecrets(context)))
+  for (const one of contents) refuseSecrets(one, allowSecretsHint)
   const others = await readPacks(publisher, flags.list('pack'))
   const app = new AppFolder(publisher.disk, scanned.file.folder)
   const label =
     settings.label ?? (scanned.otaJson.version || first.label || (await app.packageJson()).version)
   if (label === null) for (const text of await app.pyprojectWarnings()) context.out.note(text)
-  return await publishRelease(context, publisher, 'files', async (session) => ({
-    ...(await draftCandidate(context, session, {
+  return await publishRelease(context, publisher, 'files', async (session) => {
+    for (const one of contents)
+      await refuseIgnored(context, { publisher, session, channel: settings.channel }, one)
+    const selection = await draftCandidate(context, session, {
       artifacts: [...all, ...others.packs].map(({ file }) => file.artifact),
       settings: { ...settings, label },
       defaultLabel: label ?? (await app.version()),
       prepare: async () => ({ ...others, packs: [...(await finish(session)), ...others.packs] })
-    })),
-    builds: (context.dryRun ? all : []).map(({ file: { folder, artifact }, exclude }) => ({
-      folder,
-      name: input,
-      platform: artifact.platform,
-      exclude
-    }))
+    })
+    return { ...selection, builds: context.dryRun ? buildsOf(all, input) : [] }
+  })
+}
+
+function buildsOf(trees: readonly ScannedFolder[], name: string): readonly OwnBuild[] {
+  return trees.map(({ file: { folder, artifact }, exclude }) => ({
+    folder,
+    name,
+    platform: artifact.platform,
+    exclude
   }))
 }
 

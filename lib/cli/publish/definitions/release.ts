@@ -13,6 +13,8 @@ const packFlags = {
     'PATTERN',
     'leave out matching paths (gitignore syntax), in addition to those in .otaignore'
   ),
+  'allow-secret': repeatable('PATH', 'publish a file or folder that looks like a secret'),
+  'allow-secrets': toggle('publish all such files'),
   compression: option(
     'fast|best',
     'best makes downloads smaller but can take minutes; default fast'
@@ -136,9 +138,7 @@ an image that Docker has; or docker://NAME, which skopeo pulls from a registry.`
     flags: {
       ...section('Packing', {
         ...packFlags,
-        pack: repeatable('PACK', 'add the build for another platform, made with "pack"'),
-        'allow-secret': repeatable('PATH', 'publish a file or folder that looks like a secret'),
-        'allow-secrets': toggle('publish all such files')
+        pack: repeatable('PACK', 'add the build for another platform, made with "pack"')
       }),
       now: nowFlag,
       ...publishFlags
@@ -216,8 +216,8 @@ With --verbose, the command also shows the app's output.`,
     description: `Prepares TREE for release. TREE is a folder, a zip or tar archive, or one
 program or image (see "release") with an ota.json next to it. The command validates and compresses
 the files, creates patches from earlier releases, and prints the hashes and download sizes. The
-packed files stay in this home's cache, so run "commit" in the same home. Warns about possible
-secrets, and about files that inflate downloads: ARCHIVE_INSIDE, INCOMPRESSIBLE, NOT_DELTA_ABLE.
+packed files stay in this home's cache, so run "commit" in the same home. Refuses likely secrets
+and what git ignores. Warns about files that inflate downloads: ARCHIVE_INSIDE, INCOMPRESSIBLE, NOT_DELTA_ABLE.
 
 The second form bundles and validates source code for "propose". The source must have
 ota-build.json at its root. Requires git and a sandbox (bubblewrap or user namespaces).`,

@@ -29,7 +29,7 @@ async function project(
   return signers
 }
 
-test('pack, review and sign name possible secrets without printing them', async (t) => {
+test('pack refuses likely secrets, and review and sign name those that it was told to allow', async (t) => {
   const key = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
   const signers = await project(t, {
     '.env': 'PASSWORD=not-printed',
@@ -45,7 +45,12 @@ test('pack, review and sign name possible secrets without printing them', async 
   })
   await signers.createNetwork(['a', 'b', 'c'])
   const sign = ['sign', 'file:r.req', '--key', 'a', '-o', 'file:r.sig', '-y']
-  const packed = await signers.run('a', ...pack, '--no-patches', '--quiet')
+  const refused = await signers.run('a', ...pack, '--allow-secret', '.git', '--allow-secret', 'tls')
+  t.is(
+    errorOf(refused),
+    'refusing to publish likely secrets: .env (environment file), account.json (private key), api/.env.production (environment file)'
+  )
+  const packed = await signers.run('a', ...pack, '--no-patches', '--quiet', '--allow-secrets')
   await signers.must('a', ...propose)
   for (const { exit, stdout, stderr } of [
     packed,
