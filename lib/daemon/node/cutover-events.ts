@@ -23,7 +23,7 @@ import type { PersistedState } from './persisted-state.ts'
 import { mayHaveBrokenOld } from '../../core/cutover/failure-blame.ts'
 import { planRules } from '../../core/evidence/modes.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
-import { hasSucceeded } from '../../core/rollout/progress/small-plan-progress.ts'
+import { hasSucceeded } from '../../core/evidence/reports/reporter.ts'
 
 /**
  * Translates a rollout decision into ordered events for the cutover state machine. Events that
@@ -75,9 +75,7 @@ export function precedentEvents(
   const rules = rolloutsOf(trustState).get(hex)?.rules
   // A statistical gate compares single attempts with those of the baseline nodes.
   if (rules === undefined || !(rules.awaitsEveryMember || rules.alwaysRetries)) return []
-  const hasWorked = pool
-    .reporters(hex)
-    .some((reporter) => reporter.arm === 'canary' && hasSucceeded(reporter))
+  const hasWorked = pool.reporters(hex).some(hasSucceeded)
   return hasWorked ? [{ tag: 'worked-elsewhere', release: op.release }] : []
 }
 

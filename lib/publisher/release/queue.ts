@@ -1,7 +1,6 @@
 /** Finds the rollout that a published release has to wait for. */
 import { equal, toHex } from '../../core/base/bytes.ts'
-import { reportSeq } from '../../core/evidence/reports/checkpoints.ts'
-import { isWithdrawn } from '../../core/evidence/reports/reporter.ts'
+import { hasSucceeded, isWithdrawn } from '../../core/evidence/reports/reporter.ts'
 import { wasInService } from '../../core/rollout/outcome/in-service.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 import { expectedDuration } from '../../core/rollout/plan/duration.ts'
@@ -74,11 +73,7 @@ function hasWorked(fleet: FleetKnowledge, facts: ReleaseFacts): boolean {
     .reporters(facts.hex)
     .filter((node) => node.arm === 'canary' && !isWithdrawn(node))
   if (failed + held > 0 || canaries.some(({ result }) => result.kind === 'failed')) return false
-  const havePassed = canaries.every(
-    ({ result }) =>
-      result.finding === 'measured' || (result.kind === 'passed' && result.age >= reportSeq.success)
-  )
-  return (canaries.length > 0 && havePassed) || wasInService(fleet, facts)
+  return (canaries.length > 0 && canaries.every(hasSucceeded)) || wasInService(fleet, facts)
 }
 
 /** The release that each online node is rolling out. */

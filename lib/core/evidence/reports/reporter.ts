@@ -6,6 +6,7 @@ import type { U64 } from '../draws.ts'
 import type { SetView } from '../gossip-interface.ts'
 import { viewMember } from '../set-view-index.ts'
 import { decodeResult, enrolment, type Result } from './result.ts'
+import { reportSeq } from './checkpoints.ts'
 
 /**
  * A verified report in compact form. An 18-stage rollout produces about 100,000, and strings take a
@@ -67,6 +68,12 @@ const noMetrics: readonly Metric[] = []
 /** The one test for a pass. A doubt is none, and neither is a baseline node's report. */
 export function hasPassed({ arm, conflict, result }: Reporter): boolean {
   return arm === 'canary' && !conflict && result.kind === 'passed'
+}
+
+/** Whether the pass has been measured, or has lasted until the success checkpoint. */
+export function hasSucceeded(node: Reporter): boolean {
+  const { finding, age } = node.result
+  return hasPassed(node) && (finding === 'measured' || age >= reportSeq.success)
 }
 
 export function hasAbstained({ result }: Reporter): boolean {

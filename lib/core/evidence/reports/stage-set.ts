@@ -29,7 +29,7 @@ export interface StageTally {
   readonly failedAt: readonly number[]
   /** Nodes that failed at the checkpoint, passed it, or may still report on it. */
   readonly atRisk: readonly number[]
-  /** Failed, or past the last in-bake checkpoint. */
+  /** Failed, or passed the last checkpoint of the bake. */
   readonly done: number
   readonly failed: number
   /** Of `failed`, those that failed twice. */
@@ -183,7 +183,8 @@ export class StageSet {
       if (result.age === 0 || result.kind === 'doubt' || result.kind === 'retrying')
         counts.pending++
       const isEarly = result.finding === 'measured' && this.options.measuredPassEndsBake
-      if (result.kind === 'failed' || isEarly || result.age >= this.options.inBake) done++
+      const hasBaked = result.kind === 'passed' && (isEarly || result.age >= this.options.inBake)
+      if (result.kind === 'failed' || hasBaked) done++
       else if (result.kind !== 'doubt') silentFrom.push(nextDeadline(reporter, deadlines))
       if (!fails) continue
       failed++

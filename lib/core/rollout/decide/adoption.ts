@@ -6,7 +6,7 @@
 import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
-import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import { channelMembers } from '../state/channel-members.ts'
 import { isWatched } from '../stages/confirmed-failures.ts'
@@ -27,7 +27,6 @@ import type { DecideInput } from '../state/input.ts'
 import { isUnderWay, type Run } from '../state/memory.ts'
 import { completeRun, findProof } from '../outcome/proof.ts'
 import { hasNoRollout } from '../outcome/sources.ts'
-import { hasBaked } from '../stages/solo-canary.ts'
 import { canaryEnrolment } from '../progress/own-attempt.ts'
 import { outcomeOf, rolloutStatus, wasHaltedByFleet, type Outcome } from '../outcome/outcome.ts'
 import { finalVerdictsOf, majorityVerdictOf, mayHaveExpired } from '../outcome/verdicts.ts'
@@ -273,7 +272,7 @@ function hasReachedEveryMember(context: RolloutContext, run: Run): boolean {
   // After its clock was set back, the pool lacks this node's own reports until the next one.
   if (own?.isReporter === true && !own.isFinished && !skipsStages) return false
   const isAwaited = (node: Reporter): boolean =>
-    !(skipsStages && hasBaked(node)) &&
+    !(skipsStages && hasSucceeded(node)) &&
     (node.result.failures > 0 || !isGone(livenessOf(context, run, node)))
   if (canariesOf(context).some(isAwaited)) return false
   const running = channelMembers(input, facts.rollout)

@@ -8,7 +8,7 @@ import { findAwaited } from '../stages/blocked-rollout.ts'
 import { channelMembers } from '../state/channel-members.ts'
 import { isRejection } from '../state/rejections.ts'
 import { smallPlanWaits } from '../stages/small-plan.ts'
-import { hasSucceeded, smallPlanProgress } from '../progress/small-plan-progress.ts'
+import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { evidenceToHold, missingEvidence } from '../stages/hold-reasons.ts'
 import { findStall } from '../stages/stall.ts'
 import type { RolloutView } from '../state/decision.ts'
@@ -25,6 +25,7 @@ import { lostCanaries } from '../stages/lost-canaries.ts'
 import { namedNodes } from '../state/node-names.ts'
 import { waitOfKind, type Wait } from '../state/wait.ts'
 import { describeWaits } from '../state/wait-text.ts'
+import { hasSucceeded } from '../../evidence/reports/reporter.ts'
 
 /** Summarizes the live or most recent rollout for `status` and `watch`. */
 export function buildRolloutView(

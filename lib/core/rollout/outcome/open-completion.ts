@@ -10,6 +10,7 @@ import { failedCanaries, unacceptedFailures } from '../state/accepted-failures.t
 import { channelMembers, type MembersInput } from '../state/channel-members.ts'
 import { followersOf, missedPresenceMax, presenceIntervalMs } from '../state/liveness.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
+import { hasPassed } from '../../evidence/reports/reporter.ts'
 
 /** Whether more nodes say that the rollout has completed than contradict that. */
 export function isCompletedByMajority(input: MembersInput, facts: ReleaseFacts): boolean {
@@ -67,7 +68,7 @@ function finishedWithoutVerdict({ pool }: MembersInput, facts: ReleaseFacts): re
   return pool
     .reporters(facts.hex)
     .filter(({ hex, conflict }) => !conflict && !pool.presence.has(hex))
-    .filter(({ result }) => result.kind !== 'failed' && result.age >= reportSeq.closing)
+    .filter((node) => hasPassed(node) && node.result.age >= reportSeq.closing)
 }
 
 /** The online nodes that run another release of the channel, as they do if this one was skipped. */

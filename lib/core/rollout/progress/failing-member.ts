@@ -1,10 +1,9 @@
 /** Keeps the members of a cluster from taking a release that may have made members fail. */
 import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { hasSucceeded, isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { canariesOf, isActive, type RolloutContext } from './context.ts'
 import { isResourceHoldOverridden, resourceHolders, findingWait } from './resource-hold.ts'
-import { hasSucceeded } from './small-plan-progress.ts'
 import { includesId } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import { describeWait } from '../state/wait-text.ts'

@@ -1,13 +1,17 @@
 /** Tells when the results of other nodes make further waiting unnecessary. */
 import type { Precedent } from '../analysis/analysis.ts'
-import { hasAbstained, isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import {
+  hasAbstained,
+  hasSucceeded,
+  isWithdrawn,
+  type Reporter
+} from '../../evidence/reports/reporter.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import { isBriefBake } from '../plan/duration.ts'
 import { stageAt, type RolloutContext } from './context.ts'
-import { hasSucceeded } from './small-plan-progress.ts'
 import { stageCounts } from './presence.ts'
 import { networkRules, rulesOf } from '../../evidence/modes.ts'
 
@@ -21,7 +25,7 @@ export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
   if (!isFirstStage || !networkRules(pool).trustsSuccesses)
     return { isFirstStage, isFirstNode: isFirstStage }
   const isPassed = (healthy ?? pool.reporters(hex)).some(
-    (node) => node.arm === 'canary' && hasSucceeded(node) && !hasAbstained(node)
+    (node) => hasSucceeded(node) && !hasAbstained(node)
   )
   return { isFirstStage, isFirstNode: !isPassed }
 }

@@ -2,7 +2,7 @@
 import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
 import {
   hasAbstained,
-  hasPassed,
+  hasSucceeded,
   isWithdrawn,
   type Reporter
 } from '../../evidence/reports/reporter.ts'
@@ -280,11 +280,6 @@ export function finalReportsAwaited(
   if (awaited.length === 0 || good.every(({ result }) => result.age < reportSeq.closing))
     return awaited
   return context.wakeup.reached(lastMs + reportDueMs(context, checkpoint.closing)) ? [] : awaited
-}
-
-/** Whether the node has passed, at the success checkpoint or later. */
-export function hasSucceeded(node: Reporter): boolean {
-  return hasPassed(node) && node.result.age >= reportSeq.success
 }
 
 /**

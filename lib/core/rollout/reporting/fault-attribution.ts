@@ -15,6 +15,7 @@ import {
 } from '../progress/context.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { countOnlineNodes } from '../progress/presence.ts'
+import { hasSucceeded } from '../../evidence/reports/reporter.ts'
 
 /** Long enough for an early failure to outlast the default `badFor`, or for a slow crash. */
 export const firstInstallProvenMs = 30 * SECOND
@@ -136,8 +137,6 @@ export function reportedTries(
   const isFirst =
     upgrade.cause === 'migration' &&
     runsReleaseCommand(context.facts.rollout.policy) &&
-    !canariesOf(context).some(
-      ({ result }) => result.kind !== 'failed' && result.age >= reportSeq.success
-    )
+    !canariesOf(context).some(hasSucceeded)
   return Math.max(isFirst || hasRetried ? 2 : 1, upgrade.tries)
 }

@@ -19,8 +19,8 @@ import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
 import type { RolloutContext, RolloutPosition } from '../progress/context.ts'
 import { channelMembers } from '../state/channel-members.ts'
 import { withStaged, type Run } from '../state/memory.ts'
-import { brokenShare, canariesMax, hasBaked, isTurnOverdue, soloProgress } from './solo-canary.ts'
-import { hasAbstained } from '../../evidence/reports/reporter.ts'
+import { brokenShare, canariesMax, isTurnOverdue, soloProgress } from './solo-canary.ts'
+import { hasAbstained, hasSucceeded } from '../../evidence/reports/reporter.ts'
 
 /** A release that `fixes` another has signed stages for the broken nodes. */
 function appliesTo({ facts }: RolloutContext): boolean {
@@ -35,7 +35,7 @@ function choosesSoloCanary(context: RolloutContext): boolean {
 /** A stage that opens by itself begins with a solo canary while only broken or abstaining nodes have passed. */
 export function withHealthyCanary(context: RolloutContext, run: Run): Run {
   if (run.stage <= context.facts.widenTo) return run
-  const baked = activeCanaries(context).filter(hasBaked)
+  const baked = activeCanaries(context).filter(hasSucceeded)
   const haveAbstained = baked.length > 0 && baked.every(hasAbstained)
   const isDue = haveAbstained || (choosesSoloCanary(context) && lacksHealthyPass(context))
   return isDue ? withStaged(run, { solo: true }) : run
@@ -60,13 +60,15 @@ export function waitForBrokenCanary(context: RolloutContext, run: Run): Run {
 function lacksHealthyPass(context: RolloutContext): boolean {
   const { input, facts } = context
   if (!hasBrokenCanaries(input.pool, facts.rollout)) return false
-  return !activeCanaries(context).some((node) => !wasBroken(facts.rollout, node) && hasBaked(node))
+  return !activeCanaries(context).some(
+    (node) => !wasBroken(facts.rollout, node) && hasSucceeded(node)
+  )
 }
 
 function isBrokenCanaryExpected(context: RolloutContext, run: Run): boolean {
   const { rollout } = context.facts
   if (run.stage !== 1 || !choosesSoloCanary(context)) return false
-  if (activeCanaries(context).some((node) => hasBaked(node) || !wasBroken(rollout, node)))
+  if (activeCanaries(context).some((node) => hasSucceeded(node) || !wasBroken(rollout, node)))
     return false
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
   if (isUnderWay) return true
@@ -104,7 +106,8 @@ export function earlyStageOf(
   if (run.staged.awaitsBroken === true) return position.stage === null ? null : 1
   // A canary must be able to retry.
   if (keepsTurn(context, run)) return 1
-  if (!activeCanaries(context).some(hasBaked) || !doBrokenMembersGoFirst(context, run)) return null
+  if (!activeCanaries(context).some(hasSucceeded) || !doBrokenMembersGoFirst(context, run))
+    return null
   const u = BigInt(Math.floor(Number(position.u) * brokenShare(context)))
   return stageOf(rollout.stagePlan, { u, population: 0, lag: position.lag })
 }

@@ -6,7 +6,7 @@ import { isSafeByMeasurement, mayEndBakeEarly } from '../progress/pace.ts'
 import { soloStall } from './solo-canary.ts'
 import { armsAt, stageAt, type RolloutContext, canariesOf } from '../progress/context.ts'
 import type { Aggregate } from '../../evidence/reports/aggregator.ts'
-import { type Reporter } from '../../evidence/reports/reporter.ts'
+import { hasPassed } from '../../evidence/reports/reporter.ts'
 import { stageCounts, withdrawnNodes } from '../progress/presence.ts'
 import { hasMajority, isOffline } from '../state/liveness.ts'
 import { lostCanaries } from './lost-canaries.ts'
@@ -97,12 +97,6 @@ export function awaitsOlderNode(context: RolloutContext, run: Run): boolean {
   const candidates = assignedNodes(input, rollout, run.stage) ?? channelMembers(input, rollout)
   return candidates.some(
     (node) => isOlder(node) && !node.heldBack && !isOffline(context, run, node)
-  )
-}
-
-function hasPassed(node: Reporter): boolean {
-  return (
-    (node.result.kind === 'passed' || node.result.kind === 'doubt') && node.result.failures === 0
   )
 }
 

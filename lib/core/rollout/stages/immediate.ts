@@ -5,12 +5,11 @@
  */
 import { SECOND, MINUTE } from '../../base/units.ts'
 import { rankSpace, type U64 } from '../../evidence/draws.ts'
-import { isWithdrawn } from '../../evidence/reports/reporter.ts'
+import { hasSucceeded, isWithdrawn } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../state/memory.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
 import { canariesOf, isSettled, turnMs, type RolloutContext } from '../progress/context.ts'
 import { isGone, livenessOf } from '../state/liveness.ts'
-import { hasSucceeded } from '../progress/small-plan-progress.ts'
 
 /** The second half waits no longer than this for a first half that neither succeeds nor fails. */
 const firstHalfMaxMs = 5 * MINUTE

@@ -1,9 +1,8 @@
 /** Judges the nodes that fell silent after they upgraded: the release may have taken them down. */
-import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../state/memory.ts'
 import { type RolloutContext, canariesOf } from '../progress/context.ts'
 import { livenessOf } from '../state/liveness.ts'
-import { hasSucceeded } from '../progress/small-plan-progress.ts'
 
 /**
  * The upgraded nodes that vanished. The list is empty if there is no cause for concern: only one
@@ -21,16 +20,11 @@ export function lostCanaries(context: RolloutContext, run: Run): readonly Report
   if (lost.length < 2) return []
   const followers = [...pool.presence.values()].filter(({ subject }) => subject === rollout.subject)
   const bystanders = followers.filter(hasVanished).length - lost.length
-  const good = canaries.filter((node) => hasPassed(node) && !lost.includes(node)).length
+  const good = canaries.filter((node) => hasSucceeded(node) && !lost.includes(node)).length
   return lost.length - bystanders > Math.max(1, good) ? lost : []
 }
 
 /** Whether canary after canary has vanished, and the release has worked nowhere. */
 export function hasRepeatedSilence(context: RolloutContext, run: Run): boolean {
-  return lostCanaries(context, run).length > 0 && !canariesOf(context).some(hasPassed)
-}
-
-/** In a stage, a measured pass can precede the checkpoint that counts as success. */
-function hasPassed(node: Reporter): boolean {
-  return hasSucceeded(node) || node.result.finding === 'measured'
+  return lostCanaries(context, run).length > 0 && !canariesOf(context).some(hasSucceeded)
 }

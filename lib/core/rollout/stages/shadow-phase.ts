@@ -6,7 +6,6 @@ import type { Rollout } from '../../evidence/rollouts.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { countOnlineNodes, isStageEmpty } from '../progress/presence.ts'
-import { hasSucceeded } from '../progress/small-plan-progress.ts'
 import { applySuspension } from './suspension.ts'
 import {
   stageAt,
@@ -20,6 +19,7 @@ import { draftOutcome, type EvidenceUpdate } from '../reporting/own-evidence.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { hasOpenHoldEnded } from './open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
+import { hasSucceeded } from '../../evidence/reports/reporter.ts'
 
 /** With at least this many operators, failures must come from two different ones. */
 const operatorsMin = 5

@@ -7,7 +7,7 @@ import { channelMembers } from '../state/channel-members.ts'
 import { mayHaveMembers } from '../progress/may-have-members.ts'
 import { equal } from '../../base/bytes.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
-import { hasAbstained, type Reporter } from '../../evidence/reports/reporter.ts'
+import { hasAbstained, hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
 import { withStaged, type Run } from '../state/memory.ts'
@@ -25,7 +25,7 @@ import {
 } from '../progress/context.ts'
 import { assignedNodes } from '../progress/stage-size.ts'
 import { isGone, livenessOf } from '../state/liveness.ts'
-import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
+import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { hasOpenHoldEnded } from './open-hold.ts'
 import { networkRules, rulesOf } from '../../evidence/modes.ts'
 import type { Wait } from '../state/wait.ts'
@@ -84,7 +84,7 @@ function awaitsHealthyCanary({ facts: { rollout } }: RolloutContext): boolean {
 /** Whether a broken node has passed, which lets the other broken nodes follow. */
 function isFixProven(context: RolloutContext, run: Run): boolean {
   const isFixStage = stageAt(context, run.stage)?.population === 1
-  return isFixStage && soloReporters(context, run).some(hasBaked)
+  return isFixStage && soloReporters(context, run).some(hasSucceeded)
 }
 
 export function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloProgress {
@@ -95,7 +95,7 @@ export function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run)
   let isUnderWay = false
   let nextMs = run.startMs
   for (const reporter of soloReporters({ input, facts, wakeup }, run)) {
-    if (hasBaked(reporter) && hasAbstained(reporter)) {
+    if (hasSucceeded(reporter) && hasAbstained(reporter)) {
       nextMs = Math.max(
         nextMs,
         Math.min(
@@ -133,7 +133,7 @@ export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
 /** After a canary that has abstained, the next one goes alone too, as long as the stage has another. */
 function hasSoloPassed(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
-  const baked = soloReporters(context, run).filter(hasBaked)
+  const baked = soloReporters(context, run).filter(hasSucceeded)
   if (!baked.every(hasAbstained)) return true
   if (baked.length === 0) return false
   if (facts.widenTo >= run.stage && run.stage > 1) return true
@@ -141,13 +141,6 @@ function hasSoloPassed(context: RolloutContext, run: Run): boolean {
   if (isUnderWay || lost > 0) return false
   const isListed = assignedNodes(input, facts.rollout, run.stage) !== null
   return (isListed && !hasCandidate(context, run)) || isTurnOverdue(context, nextMs)
-}
-
-/** Whether a canary has a measured pass, or has reached the success checkpoint. */
-export function hasBaked({ result }: Reporter): boolean {
-  return (
-    result.kind === 'passed' && (result.finding === 'measured' || result.age >= reportSeq.success)
-  )
 }
 
 /** The reason to stall after two lost canaries, or null. Only the signers can then continue. */
@@ -168,7 +161,7 @@ export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutP
   if (keepsTurn(context, run) || isFixProven(context, run)) return true
   // A broken node needs no healthy one to go before it.
   if (facts.known.body.fixes === null && !soloGroup(context, run)(position))
-    return run.staged.awaitsBroken !== true && activeCanaries(context).some(hasBaked)
+    return run.staged.awaitsBroken !== true && activeCanaries(context).some(hasSucceeded)
   // A follower's result would tell nobody anything.
   if (input.pool.memberOf(input.self.nodeKey) === null && mayHaveMembers(context, run)) return false
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
