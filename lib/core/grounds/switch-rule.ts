@@ -38,6 +38,8 @@ export interface Install {
    * intermittent plan and in an open network.
    */
   readonly exposure: () => Exposure | null
+  /** The member has enrolled, and has since had time to hear of others that did so too. */
+  readonly hasClaimedPlace: () => boolean
 }
 
 /** The other members that have started the release and not passed it, and the size of their stage. */
@@ -61,7 +63,13 @@ export function isAtLimit({ members, stageSize }: Exposure): boolean {
  */
 export type RolloutStanding = 'open' | 'blocked' | 'needs-result' | 'idle' | 'closed'
 
-export type Wait = NonNullable<Install['awaits']> | 'group' | 'rollout' | 'exposure' | 'barred'
+export type Wait =
+  | NonNullable<Install['awaits']>
+  | 'group'
+  | 'rollout'
+  | 'exposure'
+  | 'claim'
+  | 'barred'
 
 export type Ruling =
   | { readonly ground: Ground; readonly awaits: null }
@@ -99,8 +107,12 @@ export function findGround(next: WayBack | Install): Ruling {
   // However long those members are silent, the release may be the cause.
   const exposure = node === 'member' ? next.exposure() : null
   if (exposure !== null && isAtLimit(exposure)) return refuse('exposure')
-  if (rollout === 'needs-result' && awaits === null) return allow('evidence')
-  if (rollout !== 'open') return refuse('rollout')
+  if (rollout === 'blocked' || (rollout === 'needs-result' && awaits !== null))
+    return refuse('rollout')
+  // Two replacements that began at the same moment would not count each other.
+  if (exposure !== null && exposure.members >= exposure.stageSize && !next.hasClaimedPlace())
+    return refuse('claim')
+  if (rollout === 'needs-result') return allow('evidence')
   if (node === 'follower') return allow('follower')
   return allow(node === 'broken' ? 'broken-first' : 'turn')
 }

@@ -16,9 +16,8 @@ for (const [name, keyless, fleet] of [
       await world.pass(3 * HOUR)
       const [first] = world.startsMs.keys()
       t.ok(world.fleet.keyless.includes(first!))
-      // In a stage, a second canary confirms the failure after the first has gone back.
-      const confirming = 'plan' in fleet ? 2 : 1
-      t.is(world.validatorsReached, isGood ? fleet.nodes - keyless : confirming)
+
+      t.is(world.validatorsReached, isGood ? fleet.nodes - keyless : 1)
       t.is(world.mostAtOnce, isGood ? fleet.nodes - keyless : 1)
       if (isGood) t.is((await world.progress()).state, 'completed')
     }

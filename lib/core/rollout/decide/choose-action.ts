@@ -319,7 +319,7 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
     if (early.act.tag === 'shadow') return early
   }
   const claimsPlace =
-    facts.rollout.rules.claimsPlace &&
+    (facts.rollout.rules.claimsPlace || turn.awaits === 'claim') &&
     hasPlace(turn) &&
     areConditionsMet(chosen.results(), ['jitter', 'ready'])
   const enrolled =

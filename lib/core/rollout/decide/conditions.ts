@@ -215,9 +215,10 @@ function fleetConditions(
 function liveConditions(context: RolloutContext, run: Run, turn: Turn): ConditionResults {
   const { input, facts } = context
   const { ground, awaits } = turn
-  const hasEvidence = ground === null && facts.rollout.rules.hasBaseline
+  const isRefused = ground === null && awaits !== 'claim'
+  const hasEvidence = isRefused && facts.rollout.rules.hasBaseline
   const evidence = hasEvidence ? evidenceToHold(context, run) : []
-  const exposure = ground === null ? exposureWait(context, run) : null
+  const exposure = isRefused ? exposureWait(context, run) : null
   const waits = [findSuspension(context), ...evidence, exposure].filter((wait) => wait !== null)
   const isStopped = ['pending-halt', 'halted', 'stalled', 'ended'].includes(run.phase)
   const isOpen = awaits !== 'rollout' && awaits !== 'exposure' && waits.length === 0 && !isStopped
@@ -232,5 +233,6 @@ function liveConditions(context: RolloutContext, run: Run, turn: Turn): Conditio
 
 function delayCondition(context: RolloutContext, run: Run | null, turn: Turn): CheckOutcome {
   if (!isOwnDelayOver(context, run)) return result(false, 'local random delay')
+  if (turn.awaits === 'claim') return result(false, 'confirming its place with peers')
   return turn.delay ?? result(turn.awaits !== 'delay', 'random delay')
 }

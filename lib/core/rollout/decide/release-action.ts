@@ -70,7 +70,7 @@ export function actionForRelease(
   const act: RolloutAction = { tag: 'wait', untilMs: null }
   const { busy, staged } = input.node
   const { ground } = turn
-  const isTurn = shadows || ground !== null || turn.awaits === 'rollout'
+  const isTurn = shadows || ground !== null || turn.awaits === 'rollout' || turn.awaits === 'claim'
   const staging = once(() => {
     // Eligible nodes prefetch ahead of their turn, after a per-node delay.
     const isNotify = input.self.level === 'notify' || facts.rollout.policy.mode.level === 'notify'

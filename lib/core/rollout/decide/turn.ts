@@ -76,7 +76,7 @@ export function findLostGround(input: DecideInput, release: Bytes): string | nul
   const needsResult = (): boolean => run !== null && keepsTurn(context, run)
   const position = run === null ? undefined : rolloutPosition(context)
   const { awaits } = findGround(installFacts(context, { place, position, group, needsResult }))
-  if (awaits === null) return null
+  if (awaits === null || awaits === 'claim') return null
   if (awaits === 'place') return 'waiting for the result of another canary'
   if (awaits === 'group' && group !== null) return group.text
   const suspension = findSuspension(context)
@@ -121,7 +121,10 @@ function installFacts(context: RolloutContext, situation: Situation): Install {
     awaits: situation.place.awaits,
     node: nodeKind(context, situation.position),
     rollout: () => rolloutStanding(context, situation.needsResult),
-    exposure: () => run && exposureOf(context, run, situation.position?.stage ?? run.stage)
+    exposure: () => run && exposureOf(context, run, situation.position?.stage ?? run.stage),
+    // The members of a queue agree on who is next.
+    hasClaimedPlace: () =>
+      facts.rollout.rules.turnBy === 'queue' || (run !== null && hasClaimedPlace(context, run))
   }
 }
 

@@ -2,7 +2,7 @@
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { includesId } from '../state/input.ts'
 import type { OwnEnrolment, Run } from '../state/memory.ts'
-import type { RolloutContext } from './context.ts'
+import { isInformed, type RolloutContext } from './context.ts'
 import { withdrawal } from '../../evidence/reports/result.ts'
 
 export function canaryEnrolment(run: Run): OwnEnrolment | undefined {
@@ -35,4 +35,14 @@ export function hasTried(context: RolloutContext, run: Run): boolean {
  */
 export function keepsTurn(context: RolloutContext, run: Run): boolean {
   return hasTried(context, run) || (canaryEnrolment(run)?.isReporter === true && !hasWithdrawn(run))
+}
+
+/** Nodes that enrol at the same moment must learn of each other before they install. */
+export function hasClaimedPlace(context: RolloutContext, { enrolments }: Run): boolean {
+  const { input, facts, wakeup } = context
+  const enrolMs = enrolments.find(({ arm }) => arm === 'canary')?.enrolMs
+  if (enrolMs === undefined) return false
+  const hasWaited =
+    input.self.shortLived === true || wakeup.reached(enrolMs + facts.rollout.policy.gate.settleMs)
+  return hasWaited && isInformed(context, enrolMs)
 }

@@ -24,6 +24,7 @@ import { completeRun } from '../outcome/proof.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import { applySuspension } from './suspension.ts'
 import type { Wait } from '../state/wait.ts'
+import { hasClaimedPlace } from '../progress/own-attempt.ts'
 
 /** An installation that has no result by then may never run again, and another takes its place. */
 const abandonedMs = 2 * DAY
@@ -61,16 +62,6 @@ export function intermittentPlace(
   const isLimited = position.member !== null && stageAt(context, stage.stage + 1) !== undefined
   const isConfirmed = isAdmitted && (!isLimited || hasClaimedPlace(context, run))
   return { isAdmitted, isConfirmed, text: () => (isAdmitted ? "it is this node's turn" : waiting) }
-}
-
-/** Nodes that enrol at the same moment must learn of each other before they install. */
-function hasClaimedPlace(context: RolloutContext, { enrolments }: Run): boolean {
-  const { input, facts, wakeup } = context
-  const enrolMs = enrolments.find(({ arm }) => arm === 'canary')?.enrolMs
-  if (enrolMs === undefined) return false
-  const hasWaited =
-    input.self.shortLived === true || wakeup.reached(enrolMs + facts.rollout.policy.gate.settleMs)
-  return hasWaited && isInformed(context, enrolMs)
 }
 
 function mayInstall(

@@ -169,15 +169,14 @@ export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutP
   // A node that has withdrawn, or whose stage has passed, cannot enrol. The others would not see it begin.
   const isUnseen = hasWithdrawn(run) || (position.stage ?? run.stage) < run.stage
   if (isUnseen && hasCandidate(context, run) && !isTurnOverdue(context, nextMs)) return false
-  const mustBeAlone =
-    runsReleaseCommand(facts.rollout.policy) || activeCanaries(context).some(hasAbstained)
+
   // The switch rule admits one replacement, and two that begin together would not see each other.
   const isReplacement =
     facts.rollout.rules.turnBy === 'stage' &&
     position.stage === run.stage &&
     run.staged.awaitsBroken !== true &&
     exposedMembers(context, run).length > 0
-  const exclusive = mustBeAlone || isReplacement ? isOwnTimeSlot(context, run) : null
+  const exclusive = mustGoAlone(context) || isReplacement ? isOwnTimeSlot(context, run) : null
   if (exclusive !== null) return exclusive
   const { settleMs } = facts.rollout.policy.gate
   const ticks = Math.floor((input.nowMs - nextMs) / settleMs)
@@ -218,9 +217,9 @@ export function isTurnOverdue({ facts, wakeup }: RolloutContext, sinceMs: number
 }
 
 /**
- * Several nodes can fall below the bound at once, and two release commands must not overlap, nor two
- * validators lose their votes together. So the stage's nodes take time slots in rotation. A node starts only in the first quarter of its slot,
- * and the others learn of it in the rest. Null if the census does not list the stage.
+ * Several nodes can fall below the bound at once, so the stage's nodes take time slots in rotation. A
+ * node starts only in the first quarter of its slot, and the others learn of it in the rest. Null
+ * if the census does not list the stage.
  */
 function isOwnTimeSlot({ input, facts, wakeup }: RolloutContext, run: Run): boolean | null {
   const assigned = assignedNodes(input, facts.rollout, run.stage) ?? []
@@ -233,10 +232,14 @@ function isOwnTimeSlot({ input, facts, wakeup }: RolloutContext, run: Run): bool
   return isOwn && input.nowMs - slot * slotMs < slotMs / 4
 }
 
-/** Whether the release command failed on the node that went first, which halts under every plan. */
-export function hasFirstCommandFailed({ input, facts }: RolloutContext, run: Run): boolean {
-  if (!run.staged.solo || !runsReleaseCommand(facts.rollout.policy)) return false
-  return input.pool
-    .reporters(facts.hex)
-    .some(({ arm, result }) => arm === 'canary' && result.failures > 1)
+/** Two release commands must not overlap, nor two validators lose their votes together. */
+function mustGoAlone(context: RolloutContext): boolean {
+  const { policy } = context.facts.rollout
+  return runsReleaseCommand(policy) || activeCanaries(context).some(hasAbstained)
+}
+
+/** Whether such a solo canary has failed twice. That halts under every plan, before a second one does. */
+export function hasSoloCanaryFailed(context: RolloutContext, run: Run): boolean {
+  if (!run.staged.solo || !mustGoAlone(context)) return false
+  return activeCanaries(context).some(({ result }) => result.failures > 1)
 }

@@ -32,7 +32,7 @@ import { mayEndBakeEarly } from '../progress/pace.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
 import { hasBrokenCanaries } from '../state/broken-reporters.ts'
 import { waitForBrokenCanary, withHealthyCanary } from './broken-first.ts'
-import { downloadWaitMs, endSoloIfPassed, soloStall, hasFirstCommandFailed } from './solo-canary.ts'
+import { downloadWaitMs, endSoloIfPassed, soloStall, hasSoloCanaryFailed } from './solo-canary.ts'
 import { countAssignedNodes, promptShare } from '../progress/stage-size.ts'
 import { applySuspension } from './suspension.ts'
 import {
@@ -389,7 +389,7 @@ function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
     return true
   const { haltLg } = evaluateGate(aggregate, facts.rollout)
   if (haltLg >= thresholds(facts.rollout).halt || hasConfirmedFailures(context)) return true
-  if (hasFirstCommandFailed(context, run) || hasRepeatedSilence(context, run)) return true
+  if (hasSoloCanaryFailed(context, run) || hasRepeatedSilence(context, run)) return true
   return failFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)
 }
 

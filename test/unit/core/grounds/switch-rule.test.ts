@@ -23,7 +23,8 @@ const installs = combinations<Install>({
   awaits: ['place', 'solo-canary', 'delay', null],
   node: ['member', 'tried', 'broken', 'follower'],
   rollout: standings.map((standing) => () => standing),
-  exposure: [() => null, ...[3, 4].map((members) => () => ({ members, stageSize: 3 }))]
+  exposure: [() => null, ...[3, 4].map((members) => () => ({ members, stageSize: 3 }))],
+  hasClaimedPlace: flags.map((flag) => () => flag)
 })
 const waysBack = combinations<WayBack>({
   to: ['previous', 'left'],
@@ -64,6 +65,13 @@ test('a blocked rollout reaches only nodes that have tried the release, or whose
 test('beyond a stage and one replacement, an unproven release reaches no further member', (t) => {
   t.alike(groundsAt(3), ['command', 'evidence', 'repair', 'turn'])
   t.alike(groundsAt(4), ['command', 'repair'])
+})
+
+test('a replacement starts only once it has claimed its place', (t) => {
+  const replacements = unasked.filter(
+    (next) => next.node === 'member' && next.group === null && next.exposure() !== null
+  )
+  t.ok(replacements.length > 0 && replacements.every((next) => next.hasClaimedPlace()))
 })
 
 test('a command outranks the order and the reports', (t) => {

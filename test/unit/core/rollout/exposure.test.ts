@@ -177,3 +177,16 @@ test('a staged plan reaches its first stage and one replacement', (t) => {
   fleet.run(4 * HOUR, () => fleet.phases(release).join() === 'completed')
   t.alike(fleet.phases(release), ['completed'])
 })
+
+test('of the members whose turns come at the same moment, one replaces a silent stage', (t) => {
+  const plan = { ...quickPlanFile, jitter: 0, stages: stagesOf([10, 60, 100], '8m') }
+  for (const nodes of [8, 12]) {
+    const { fleet, release, started } = inOutage(5 * MINUTE, { nodes, plan })
+    const first = started()
+    fleet.run(2 * HOUR)
+    t.is(started(), first + 1, `${nodes} nodes`)
+    fleet.isInOutage = () => false
+    fleet.run(4 * HOUR, () => fleet.phases(release).join() === 'completed')
+    t.alike(fleet.phases(release), ['completed'])
+  }
+})
