@@ -156,6 +156,24 @@ export function isNextStepSafe(
   )
 }
 
+/**
+ * Whether the canaries fail more often than the old version did earlier in the rollout, for a time
+ * when no node is left on it. They have been at risk `times` as long as its nodes were. An old
+ * version that never failed explains no failure.
+ */
+export function exceedsEarlierRate(aggregate: Aggregate, rollout: Rollout, times: number): boolean {
+  const { failed, enrolled } = aggregate.distinctBaseline()
+  if (failed === 0) return true
+  const { x, n } = aggregate
+  const { rho0, liarBudgetPpm } = rollout.policy.gate
+  const rate = Math.min(earlierRateMax, Math.ceil((rho0 * times * failed) / enrolled))
+  const lg = absolute(x - liarBudget(x, n, liarBudgetPpm), n, share(rate, 1_000))
+  return lg >= thresholds(rollout).halt
+}
+
+/** In thousandths. Baseline nodes that fake failures must not excuse a release that fails everywhere. */
+const earlierRateMax = 333
+
 /** Halt at 1/α, hold at `holdAt`, safe at 1/β. Each is rounded up. */
 export function thresholds(rollout: Rollout): Thresholds {
   const { gate } = rollout.policy

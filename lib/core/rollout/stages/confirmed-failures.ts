@@ -1,11 +1,12 @@
 /**
- * The halt rules of paced and immediate rollouts, which widen before all evidence is in. They need
- * no baseline nodes, so they also apply after the rollout has completed.
+ * The halt rules of paced and immediate rollouts, which widen before all evidence is in. They
+ * also apply after the rollout has completed.
  */
 import { finalVerdictsOf, majorityVerdictOf, watchPeriodMs } from '../outcome/verdicts.ts'
 import type { Run } from '../state/memory.ts'
 import { type RolloutContext, isHaltConfirmed } from '../progress/context.ts'
 import { rulesOf } from '../../evidence/modes.ts'
+import { evaluateGate, exceedsEarlierRate } from '../gate/evaluate.ts'
 
 /**
  * Whether enough nodes failed twice, which rules out chance and outages. In a small plan, one such
@@ -47,13 +48,33 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   // A node that learned of the completion from verdicts cannot date the failures, unless one that
   // saw it has halted.
   const canDate = !run.isCatchingUp || finalVerdictsOf(input, facts).halted.length > 0
-  const { x, n } = input.pool.aggregate(facts.hex)
+
   const hasFailed =
-    canDate && isWatched(context, run) && (hasConfirmedFailures(context) || isBeyondChance(x, n))
+    canDate &&
+    isWatched(context, run) &&
+    (hasConfirmedFailures(context) || isWorseThanBefore(context, run))
   if (!hasFailed) return run.crossedMs === null ? run : { ...run, crossedMs: null }
   const crossedMs = run.crossedMs ?? nowMs
   if (isHaltConfirmed(context, run, crossedMs)) return halted
   return run.crossedMs === null ? { ...run, crossedMs } : run
+}
+
+/**
+ * The gate goes on judging a completed rollout. Few nodes are left in its baseline, so failures beyond
+ * chance are also compared with those that the old version had during the rollout.
+ */
+function isWorseThanBefore({ input, facts }: RolloutContext, run: Run): boolean {
+  const { rollout } = facts
+  const aggregate = input.pool.aggregate(facts.hex)
+  const { hasStages } = rollout.rules
+  if (hasStages && evaluateGate(aggregate, rollout).haltLg >= thresholds(rollout).halt) return true
+  const completedMs = run.learnedMs ?? input.nowMs
+  // A node that missed the rollout does not know how long it took.
+  const ratio = run.isCatchingUp ? 1 : (input.nowMs - completedMs) / (completedMs - run.seenMs + 1)
+  return (
+    isBeyondChance(aggregate.x, aggregate.n) &&
+    exceedsEarlierRate(aggregate, rollout, Math.max(1, ratio))
+  )
 }
 
 /** Whether a completed rollout can still halt. */

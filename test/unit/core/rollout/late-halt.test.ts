@@ -5,6 +5,7 @@ import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { MeasuringFleet } from '../../../support/core/rollout/measuring-fleet.ts'
+import { hasPassed } from '../../../../lib/core/evidence/reports/reporter.ts'
 
 test('a regression confirmed after completion rolls a small fleet back', (t) => {
   const fleet = new MeasuringFleet({ nodes: 5 })
@@ -112,4 +113,31 @@ test('a crash after the first success waits for the nodes under way, then goes o
   t.is(fleet.upgraded.length, 5)
   fleet.until('completed')
   t.is(fleet.upgraded.length, 20)
+})
+
+test('late failures halt stages only if the old version had fewer', (t) => {
+  for (const [before, after, phase] of [
+    [0, 8, 'halted'],
+    [6, 8, 'completed'],
+    [6, 25, 'halted']
+  ] as const) {
+    const fleet = new MeasuringFleet({ nodes: 60 })
+    fleet.advance(HOUR, () => fleet.upgraded.length > 0)
+    fleet.advance(MINUTE)
+    const flaky = fleet.nodes.filter(({ attempts }) => attempts.length === 0).slice(0, before)
+    for (const node of flaky) node.health = { loopedMs: fleet.nowMs, isBad: false }
+    fleet.wake()
+    fleet.advance(MINUTE)
+    for (const node of flaky) node.health = null
+    fleet.until('completed')
+    t.is(fleet.pool.aggregate(toHex(fleet.id)).distinctBaseline().failed, before)
+    const canaries = fleet.pool.reporters(toHex(fleet.id)).filter(hasPassed)
+    for (const { hex } of canaries.slice(0, after))
+      fleet.fail(
+        fleet.nodes.find((node) => node.hex === hex),
+        1
+      )
+    fleet.advance(10 * MINUTE)
+    t.is(fleet.phases, phase, `${before} failed before, and ${after} after`)
+  }
 })
