@@ -20,7 +20,7 @@ import {
 } from '../progress/context.ts'
 import { exposureOf } from '../progress/exposure.ts'
 import { suspectedHarm, undoesOutage } from '../progress/failing-member.ts'
-import { hasTried, keepsTurn } from '../progress/own-attempt.ts'
+import { hasClaimedPlace, hasTried, keepsTurn } from '../progress/own-attempt.ts'
 import { evidenceToHold } from '../stages/hold-reasons.ts'
 import { mayUpgradeUnderHold } from '../stages/hold-turn.ts'
 import { awaitsDoubt, leavesToOtherCanary } from '../stages/replaced-canary.ts'

@@ -64,24 +64,21 @@ export function outcomesToName(
   return { completed, halted }
 }
 
-/** Nodes install a named release without a rollout, so forged verdicts must not be enough. */
+/** Nodes take a named release as proven, so neither the census nor a forged verdict may name one. */
 function releaseToName(
   input: FleetKnowledge,
   channel: string,
   agreed: readonly string[]
 ): ReleaseFacts | null {
-  if (networkRules(input.pool).hasVerdicts) return releaseInService(input, channel)
-  const found = channelReleases(input.trustState, channel).findLast(
-    (facts) =>
-      !facts.aborted &&
-      (agreed.includes(facts.hex) || outcomeOf(questionFor(facts), input, facts) === 'completed')
-  )
+  const { hasVerdicts } = networkRules(input.pool)
+  const found = channelReleases(input.trustState, channel).findLast((facts) => {
+    if (facts.aborted) return false
+    // The first release replaces no other and needs no proof. Its name keeps it from being pruned.
+    if (facts.first && facts.known.body.seq === 1 && wasInService(input, facts)) return true
+    if (hasVerdicts) return outcomeOf('known', input, facts) === 'completed'
+    return agreed.includes(facts.hex) || outcomeOf('name', input, facts) === 'completed'
+  })
   return found ?? null
-}
-
-/** The first release replaces no other, so any source may name it. That keeps it from being pruned. */
-function questionFor({ first, known }: ReleaseFacts): 'service' | 'name' {
-  return first && known.body.seq === 1 ? 'service' : 'name'
 }
 
 /** The releases that a seeder keeps: each channel's newest, the one in service, and those on the way to it. */

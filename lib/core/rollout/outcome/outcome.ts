@@ -72,8 +72,8 @@ function ask(question: Question, input: Knowledge, facts: ReleaseFacts): Rollout
   )
   for (const source of accepted) {
     const answer = source(input, facts)
-    // A run has needed its proof already, and the census only tells what is in service.
-    const needsProof = answer === 'completed' && source !== ownRun && source !== census
+    // A run has needed its proof already.
+    const needsProof = answer === 'completed' && source !== ownRun
     if (answer !== null && (!needsProof || findProof(input, facts) !== null)) return answer
   }
   return null

@@ -6,7 +6,7 @@ import { finalVerdictsOf, majorityVerdictOf, watchPeriodMs } from '../outcome/ve
 import type { Run } from '../state/memory.ts'
 import { type RolloutContext, isHaltConfirmed } from '../progress/context.ts'
 import { rulesOf } from '../../evidence/modes.ts'
-import { evaluateGate, exceedsEarlierRate } from '../gate/evaluate.ts'
+import { evaluateGate, exceedsEarlierRate, thresholds } from '../gate/evaluate.ts'
 
 /**
  * Whether enough nodes failed twice, which rules out chance and outages. In a small plan, one such
