@@ -1,7 +1,7 @@
 /** How far a release gets while the members that have started it have no result. */
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
-import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { withImmediate } from '../../../../lib/core/records/authority/pace-extension.ts'
 import { asHotfix, withoutStages } from '../../../../lib/core/rollout/plan/immediate-plan.ts'
 import { toShortZ32, toZ32 } from '../../../../lib/core/trust/z32.ts'
@@ -27,6 +27,20 @@ function nextCanary(fleet: PresentFleet, release: Bytes): SimulatedNode {
   fleet.run(8 * HOUR, () => fleet.running(release) > running)
   fleet.run(MINUTE / 2)
   return fleet.starters(release).find((node) => !before.includes(node))!
+}
+
+/** Lets each record take a second, so that nodes can act without knowing of each other. */
+function delayGossip(fleet: PresentFleet): void {
+  const [add, step] = [fleet.pool.add.bind(fleet.pool), fleet.step.bind(fleet)]
+  const sent: Parameters<typeof add>[] = []
+  fleet.pool.add = (...record) => {
+    sent.push(record)
+    return { answer: 'accepted' } as ReturnType<typeof add>
+  }
+  fleet.step = (node) => {
+    while (sent.length > 0 && sent[0]![1] + SECOND <= fleet.nowMs) add(...sent.shift()!)
+    return step(node)
+  }
 }
 
 test('a small plan reaches its canary and one replacement, and the status names them', (t) => {
@@ -182,6 +196,7 @@ test('of the members whose turns come at the same moment, one replaces a silent 
   const plan = { ...quickPlanFile, jitter: 0, stages: stagesOf([10, 60, 100], '8m') }
   for (const nodes of [8, 12]) {
     const { fleet, release, started } = inOutage(5 * MINUTE, { nodes, plan })
+    delayGossip(fleet)
     const first = started()
     fleet.run(2 * HOUR)
     t.is(started(), first + 1, `${nodes} nodes`)

@@ -5,7 +5,7 @@ import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { MeasuringFleet } from '../../../support/core/rollout/measuring-fleet.ts'
-import { hasPassed } from '../../../../lib/core/evidence/reports/reporter.ts'
+import { hasPassed, type Reporter } from '../../../../lib/core/evidence/reports/reporter.ts'
 
 test('a regression confirmed after completion rolls a small fleet back', (t) => {
   const fleet = new MeasuringFleet({ nodes: 5 })
@@ -124,19 +124,18 @@ test('late failures halt stages only if the old version had fewer', (t) => {
     const fleet = new MeasuringFleet({ nodes: 60 })
     fleet.advance(HOUR, () => fleet.upgraded.length > 0)
     fleet.advance(MINUTE)
-    const flaky = fleet.nodes.filter(({ attempts }) => attempts.length === 0).slice(0, before)
+    const nodesOf = (isChosen: (node: Reporter) => boolean) => {
+      const chosen = fleet.pool.reporters(toHex(fleet.id)).filter(isChosen)
+      return fleet.nodes.filter((node) => chosen.some(({ hex }) => hex === node.hex))
+    }
+    const flaky = nodesOf(({ ownStage }) => ownStage > 2).slice(0, before)
     for (const node of flaky) node.health = { loopedMs: fleet.nowMs, isBad: false }
     fleet.wake()
     fleet.advance(MINUTE)
     for (const node of flaky) node.health = null
     fleet.until('completed')
     t.is(fleet.pool.aggregate(toHex(fleet.id)).distinctBaseline().failed, before)
-    const canaries = fleet.pool.reporters(toHex(fleet.id)).filter(hasPassed)
-    for (const { hex } of canaries.slice(0, after))
-      fleet.fail(
-        fleet.nodes.find((node) => node.hex === hex),
-        1
-      )
+    for (const node of nodesOf(hasPassed).slice(0, after)) fleet.fail(node, 1)
     fleet.advance(10 * MINUTE)
     t.is(fleet.phases, phase, `${before} failed before, and ${after} after`)
   }
