@@ -14,7 +14,7 @@ const endsInChunked = /(?:^|,)[ \t]*chunked$/i
 
 /** The lines of a request that begins with `Host` and has nothing else for the proxy to act on. */
 const plainRequest = new RegExp(
-  String.raw`^host:.*\r\n(?:(?!(?:te|trailer|expect|${forwardingNames}):).*\r\n)*$`,
+  String.raw`^host:.*\r\n(?:(?!(?:host|te|trailer|expect|${forwardingNames}):).*\r\n)*$`,
   'i'
 )
 const plainConnection = /^(?:keep-alive|close)$/i
@@ -44,7 +44,8 @@ export class Fields {
   /** The other lines in which proxies describe the original request. */
   forwardingLines = ''
   contentType = ''
-  hasHost = false
+  /** The number of `Host` headers. */
+  hosts = 0
   /** The values of `Connection` that may name other headers, each followed by a comma. */
   #options = ''
 
@@ -54,7 +55,7 @@ export class Fields {
       this.lines = head.lines
       this.hopLines = head.hopLines
       this.length = head.length
-      this.hasHost = isRequest
+      this.hosts = isRequest ? 1 : 0
     } else this.#addAll(head.headers, isRequest)
   }
 
@@ -90,7 +91,7 @@ export class Fields {
     const line = `${name}: ${value}\r\n`
     switch (name.toLowerCase()) {
       case 'host':
-        this.hasHost = true
+        this.hosts++
         break
       case 'content-length':
         this.length = value
@@ -137,7 +138,9 @@ export function rejectionOf(head: Head, fields: Fields): number | null {
   const { method, url, isHttp11 } = head
   if (method === 'CONNECT') return 405
   const hasBadTarget = !(head instanceof SimpleMessage) && /[^!-\u00ff]/.test(url)
-  if (method === '' || hasBadTarget || (isHttp11 && !fields.hasHost)) return 400
+  // The app and a cache in front of it could each go by another `Host` (RFC 9112, 3.2).
+  const hasBadHost = fields.hosts > 1 || (isHttp11 && fields.hosts === 0)
+  if (method === '' || hasBadTarget || hasBadHost) return 400
   if (fields.isAmbiguous || (fields.encoding !== null && !fields.isChunked)) return 400
   return isHttp11 && fields.expect !== null && !/\b100-continue\b/i.test(fields.expect) ? 417 : null
 }
@@ -150,7 +153,7 @@ export function requestHead(
 ): string {
   let text = `${head.method} ${head.url} HTTP/1.1\r\n${fields.lines}`
   if (fields.encoding !== null) text += fields.chunkLines
-  if (!fields.hasHost) {
+  if (fields.hosts === 0) {
     const host = plainAddress(client.socket.localAddress ?? 'localhost')
     text += `Host: ${isIPv6(host) ? `[${host}]` : host}:${client.socket.localPort}\r\n`
   }
@@ -173,6 +176,9 @@ export function responseHead(
   let text = `HTTP/1.1 ${head.status} ${head.reason}\r\n${fields.lines}`
   if (isChunked)
     text += fields.chunkLines + (fields.isChunked ? '' : 'Transfer-Encoding: chunked\r\n')
+  // A 426 must name the protocols that the client can upgrade to (RFC 9110, 15.5.22).
+  const offers = head.status === 426 ? fields.hopLines.match(/^upgrade:.*\r\n/gim) : null
+  if (offers !== null) text += `${offers.join('')}Connection: Upgrade\r\n`
   return `${text}${keepAlive ? keepAliveLines : 'Connection: close\r\n'}\r\n`
 }
 

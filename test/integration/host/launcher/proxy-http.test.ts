@@ -121,6 +121,31 @@ test('invalid messages get an error and do not stop the proxy', async (t) => {
   }
 })
 
+test('a request with two Host headers is rejected', async (t) => {
+  const { port } = await holdFor(t, mirror('host'))
+  for (const rest of [
+    '1.1\r\nHost: a\r\nHost: b',
+    '1.1\r\nA: b\r\nhost: a\r\nHOST: a',
+    '1.0\r\nHost: a\r\nHost:'
+  ])
+    t.ok(await new RawClient(t, port, `GET / HTTP/${rest}\r\n\r\n`).receives(' 400 '))
+  const similar = 'GET / HTTP/1.1\r\nHost: a\r\nX-Host: b\r\nHosts: c\r\n\r\n'
+  t.ok(await new RawClient(t, port, similar).receives('a|'))
+})
+
+test('only a 426 keeps its Upgrade header', async (t) => {
+  const app = createServer(({ url = '' }, response) => {
+    response.writeHead(Number(url.slice(1)), { Connection: 'Upgrade', Upgrade: 'websocket' })
+    response.end('end')
+  })
+  const { port } = await holdFor(t, app)
+  for (const status of [426, 200]) {
+    const client = new RawClient(t, port, get.replace('/', `/${status}`))
+    await client.receives('end')
+    t.is(client.text.includes('Upgrade: websocket\r\nConnection: Upgrade\r\n'), status === 426)
+  }
+})
+
 test('an upgrade carries the client address, early bytes and all final bytes', async (t) => {
   const last = 'z'.repeat(4_000_000)
   const app = createServer().on('upgrade', ({ headers }, socket) => {
