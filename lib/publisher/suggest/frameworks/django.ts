@@ -10,6 +10,9 @@ const address = '127.0.0.1:${PORT}'
 const migrate = ['python3', 'manage.py', 'migrate', '--noinput']
 const mediaFolder = /^MEDIA_ROOT.*BASE_DIR\s*[/,]\s*['"](\w[\w-]*(?:\/\w[\w-]*)*)\/?['"]\)?\s*$/m
 const staticFolder = new RegExp(mediaFolder.source.replace('MEDIA', 'STATIC'), 'm')
+const remoteDatabase = /backends\.(?:postgres|mysql|oracle)|dj_database_url|DATABASE_URL|env\.db\(/
+const sqliteFile =
+  /(?:BASE_DIR\s*[/,]\s*['"]|sqlite:\/\/\/(?:\{BASE_DIR\}\/)?)([\w.-]+\.(?:sqlite3?|db))['"]/
 const staticUrl = /^STATIC_URL\s*=\s*['"]\/?([\w-]+(?:\/[\w-]+)*)\/?['"]/m
 /** A route with more indentation is in a nested list, which may give it a prefix. */
 const topRoute = /^(?: {1,4}|urlpatterns *= *\[)path\( *r?['"]([^'"\n]*)['"],(?! *include)/gm
@@ -57,7 +60,8 @@ export async function guessDjango(
     assets: staticFiles(settings),
     notes: [...base.notes, ...projectNotes(settings, production)]
   }
-  return withData(guess, settings)
+  const own = production === null ? '' : await folder.text(`${production.replaceAll('.', '/')}.py`)
+  return withData(await withStaticRoot(folder, guess, settings), settings, own)
 }
 
 /** Many projects have separate settings for production, which `manage.py` does not choose. */
@@ -88,21 +92,36 @@ function staticFiles(settings: string): Readonly<Record<string, string>> {
   return url === undefined || folder === undefined ? {} : { [`/${url}`]: folder }
 }
 
-/** The stock settings keep uploads and an SQLite database beside `manage.py`. */
-function withData(guess: Guess, settings: string): Guess {
+/** `collectstatic` writes into the release folder, which is read-only. */
+async function withStaticRoot(folder: AppFolder, guess: Guess, settings: string): Promise<Guess> {
+  const words = [...guess.start, ...(guess.release ?? [])].flatMap((word) => word.split(/\s+/))
+  const scripts = words.filter((word) => /^[\w./-]+$/.test(word) && !word.endsWith('.py'))
+  const texts = await Promise.all(scripts.map((path) => folder.text(path.replace(/^\.\//, ''))))
+  if (![...words, ...texts].some((text) => text.includes('collectstatic'))) return guess
+  const root = staticFolder.exec(settings)?.[1]
+  if (root !== undefined) return { ...guess, writable: [root] }
+  const note = 'collectstatic needs to write: list the folder of STATIC_ROOT under "writable".'
+  return { ...guess, notes: [...guess.notes, note] }
+}
+
+/**
+ * The stock settings keep uploads and an SQLite database beside `manage.py`. Others fall back to
+ * SQLite, unless they have a module for `production` that does not.
+ */
+function withData(guess: Guess, settings: string, production: string): Guess {
   const media = mediaFolder.exec(settings)?.[1]
   const folders = media === undefined ? {} : { folders: [media] }
   const notes =
     media === undefined ? guess.notes : [...guess.notes, `Each node keeps its own ${media} folder.`]
   const known = { ...guess, notes, ...(media !== undefined && { persist: folders }) }
   const release = guess.release ?? migrate
-  if (/backends\.(?:postgres|mysql|oracle)|dj_database_url|DATABASE_URL|env\.db\(/.test(settings)) {
-    return { ...known, release, data: 'remote' }
-  }
-  const file = /BASE_DIR\s*[/,]\s*['"]([\w.-]+\.(?:sqlite3?|db))['"]/.exec(settings)?.[1]
-  if (file === undefined) return known
+  const mayBeRemote = remoteDatabase.test(settings)
+  const file = sqliteFile.exec(remoteDatabase.test(production) ? production : settings)?.[1]
+  if (file === undefined) return mayBeRemote ? { ...known, release, data: 'remote' } : known
   const persist = { ...folders, files: [file] }
-  const note = `Each node keeps its own ${file}.`
+  const note = mayBeRemote
+    ? `Each node keeps its own ${file}. If your nodes use a database server instead, remove that file from "persist", and let the handover overlap.`
+    : `Each node keeps its own ${file}.`
   return { ...known, release, persist, data: 'folder', notes: [...notes, note] }
 }
 

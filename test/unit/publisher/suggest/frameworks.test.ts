@@ -112,6 +112,35 @@ test('two versions of "rails server" have different pid files', async (t) => {
     t.is((await suggest(t, { ...rails(), Procfile })).start.join(' '), start)
 })
 
+test('collectstatic gets a writable folder, wherever it is run', async (t) => {
+  const collect = 'python manage.py collectstatic --no-input'
+  const project = django("STATIC_ROOT = BASE_DIR / 'staticfiles'")
+  for (const files of [
+    { Procfile: `web: ${collect} && gunicorn shop.wsgi` },
+    { Procfile: `web: gunicorn shop.wsgi\nrelease: ${collect}` },
+    { Procfile: 'web: sh ./start.sh', 'start.sh': `${collect}\nexec gunicorn shop.wsgi` }
+  ]) {
+    t.alike((await suggest(t, { ...project, ...files })).writable, ['staticfiles'])
+    const unknown = await suggest(t, { ...django('STATIC_ROOT = env("STATIC")'), ...files })
+    t.ok(unknown.notes.includes('STATIC_ROOT under "writable"'))
+  }
+  t.absent((await suggest(t, { ...project, Procfile: 'web: gunicorn shop.wsgi' })).writable)
+})
+
+test('the SQLite database that Django falls back to persists', async (t) => {
+  const sqlite = "DATABASES = {'default': {'NAME': BASE_DIR / 'db.sqlite3'}}"
+  const remote = 'DATABASES = {"default": dj_database_url.config()}'
+  for (const settings of [
+    `if 'DYNO' in os.environ:\n    ${remote}\nelse:\n    ${sqlite}`,
+    remote.replace('()', "(default='sqlite:///db.sqlite3')")
+  ]) {
+    const { persist, notes } = await suggest(t, django(settings))
+    t.alike(persist, { files: ['db.sqlite3'] })
+    t.ok(notes.includes('database server'))
+  }
+  t.absent((await suggest(t, { ...django(sqlite), ...django(remote, 'settings_prod') })).persist)
+})
+
 test('an SQLite database persists, and only one version opens it', async (t) => {
   const config = 'adapter: sqlite3\ndatabase: db/production.sqlite3'
   for (const [files, file] of [
