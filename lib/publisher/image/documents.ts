@@ -37,6 +37,7 @@ export type Descriptor = v.InferOutput<typeof descriptor>
 
 /** An index has `manifests`, and a manifest the other two. */
 export const manifestSchema = v.object({
+  mediaType: text,
   manifests: v.nullish(v.array(descriptor), []),
   config: v.nullish(descriptor, null),
   layers: v.nullish(v.array(descriptor), [])

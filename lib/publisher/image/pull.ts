@@ -73,25 +73,29 @@ async function pullFromRegistry(
   const isLocal = loopback.test(reference)
   const inspect = ['inspect', '--raw', ...(isLocal ? ['--tls-verify=false'] : []), source]
   const top = await skopeo(operation, inspect, work)
-  const listed = parseDocument(top, 'its manifest', manifestSchema).manifests.flatMap((item) =>
-    item.platform === null || isAttachment(item)
-      ? []
-      : [{ digest: item.digest, target: item.platform }]
+  const manifest = parseDocument(top, 'its manifest', manifestSchema)
+  const listed = manifest.manifests.flatMap((item) =>
+    item.platform === null || isAttachment(item) ? [] : [{ ...item, target: item.platform }]
   )
   const choice = listed.length === 0 ? null : choosePlatforms(listed, platform)
   const sources =
     choice === null
-      ? [source]
-      : [...choice.chosen.values()].map(({ digest }) => `${repository}@${digest}`)
+      ? [{ ...manifest, from: source }]
+      : [...choice.chosen.values()].map((item) => ({
+          ...item,
+          from: `${repository}@${item.digest}`
+        }))
   const cache = `${layersFolder(publisher)}/registry-${toHex(hash([fromText(repository)])).slice(0, 32)}`
   if ((await disk.stat(cache)) !== null) cached.add(cache)
   await linkBlobs(publisher, cache, `${work}/layout`)
   const manifests = []
   const layout = folderFiles(`${work}/layout`)
-  for (const from of sources) {
+  for (const { from, mediaType } of sources) {
     await disk.remove(`${work}/layout/index.json`)
-    // A conversion would drop the health check.
-    const flags = ['--quiet', '--preserve-digests', '--remove-signatures', '--retry-times=3']
+    const flags = ['--quiet', '--remove-signatures', '--retry-times=3']
+    // A conversion would drop the health check. `--preserve-digests` needs skopeo 1.6.
+    const format = mediaType.startsWith('application/vnd.docker.') ? 'v2s2' : 'oci'
+    flags.push(`--format=${format}`, '--dest-oci-accept-uncompressed-layers')
     if (isLocal) flags.push('--src-tls-verify=false')
     await skopeo(operation, ['copy', ...flags, from, 'oci:layout'], work)
     const index = await readDocument(layout, { name: 'index.json', digest: null }, manifestSchema)
