@@ -1,6 +1,6 @@
 /** Resolves, writes and compares the parameters of installed releases. */
 import { join } from 'node:path'
-import { isOtaError, OtaError, attempt } from '../../../core/base/errors.ts'
+import { isOtaError, OtaError, attempt, orNull } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { manifestsEqualExcept } from '../../../core/artifact/manifest.ts'
 import { scanTree } from '../../../core/artifact/scan.ts'
@@ -9,6 +9,7 @@ import {
   decodeParams,
   encodeParams,
   keepParams,
+  showParam,
   restartFor,
   sameProgram
 } from '../../../core/records/ota-json/params.ts'
@@ -37,12 +38,31 @@ export async function resolveParams(
 ): Promise<ParamValues> {
   const own = await readSignedFile(disk, join(home.tree(release), 'params.json'))
   if (own !== null) return decodeParams(own, ota.params)
-  const stored = from === null ? null : await disk.read(home.params(from))
+  const stored = from === null ? null : await chosenParams(disk, home, from, ota)
   const inherited = attempt(() => keepParams(stored, ota.params), 'BAD_TREE')
   if (!isOtaError(inherited)) return inherited
   throw new OtaError('NOT_ELIGIBLE', `parameters in force do not fit: ${inherited.message}`, {
     hint: 'publish a release that sets them in its params.json'
   })
+}
+
+/** The values of `release`, without those at their default, so that a new default in `next` applies. */
+async function chosenParams(
+  disk: Disk,
+  home: Home,
+  release: string,
+  next: OtaJson
+): Promise<Uint8Array | null> {
+  const stored = await disk.read(home.params(release))
+  const chosen = await orNull(async () => {
+    const { params } = await readOtaJson(disk, home.tree(release))
+    return [...keepParams(stored, params)].filter(
+      ([name, value]) =>
+        next.params.get(name)?.initial === null ||
+        showParam(value) !== showParam(params.get(name)?.initial ?? undefined)
+    )
+  })
+  return chosen === null ? stored : encodeParams(new Map(chosen))
 }
 
 /** Writes the file that the app reads its parameters from. Throws like `resolveParams`. */
