@@ -9,7 +9,7 @@ import { isOtaError, orNull } from '../../core/base/errors.ts'
 import type { Own } from '../../net/replica/replication.ts'
 import { detectShutdown } from './shutdown.ts'
 import { openOrWaitForDisk, waitForDisk } from './wait-for-disk.ts'
-import { launchedUser } from './launched-user.ts'
+import { capabilityWarnings, launchedUser } from './launched-user.ts'
 import { withResources } from '../context/context.ts'
 import { SelfUpdater } from '../self-update/self-updater.ts'
 import { statementBackupPath } from '../context/open-authority.ts'
@@ -61,7 +61,10 @@ export async function runDaemon(
       isShutdown,
       deployer: { user },
       configMistake: async () => await options.settings.mistake(),
-      configWarnings: async () => await options.settings.warnings(),
+      configWarnings: async () => [
+        ...(await options.settings.warnings()),
+        ...(await capabilityWarnings(home, config.app.capabilities))
+      ],
       // Meanwhile the app is started and supervised. Without one, a wrong address is an error.
       beforeNetwork: async (hasApp) => {
         if (hasApp) await waitForAddress(context, config.swarm.host, signal)

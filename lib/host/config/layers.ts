@@ -154,6 +154,7 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['app', 'listen', asList],
   ['app', 'processes', asList],
   ['app', 'addresses', asList],
+  ['app', 'capabilities', (value) => value.match(/[^,\s]+/g) ?? []],
   ['app', 'allowContainer', asList],
   ['app', 'hostPorts', (value) => value.match(/[^,\s]+/g)?.map(asNumber) ?? []],
   ['app', 'healthInterval', asText],

@@ -3,6 +3,7 @@ import * as v from 'valibot'
 import { processNamePattern } from '../../core/records/ota-json/process-names.ts'
 import { HOUR, MIB } from '../../core/base/units.ts'
 import { isDestination } from '../../core/records/ota-json/destination.ts'
+import { capabilityNames } from '../sandbox/privileges/capabilities.ts'
 import {
   duration,
   environment,
@@ -64,6 +65,15 @@ const processName = v.pipe(
   v.regex(processNamePattern, 'a process name has lower-case letters, digits, "-" and "_"')
 )
 
+const capability = v.pipe(
+  trimmedString,
+  v.transform((name) => name.toUpperCase().replace(/^(?:CAP_)?/, 'CAP_')),
+  v.check(
+    (name) => capabilityNames.includes(name),
+    'expected a Linux capability, such as "CAP_NET_ADMIN"'
+  )
+)
+
 const umaskMessage = 'a umask must be three octal digits in quotes, such as "027"'
 const umask = v.pipe(v.string(umaskMessage), v.regex(/^0?[0-7]{3}$/, umaskMessage))
 
@@ -82,6 +92,8 @@ const app = v.strictObject({
   // The app's user, as NAME or UID:GID, instead of the daemon's. Needs a launcher that runs as
   // root.
   user: orNull(trimmedString),
+  // Linux capabilities for that user, such as `["CAP_NET_ADMIN"]`. A change needs a restart.
+  capabilities: v.optional(v.array(capability), []),
   // `activate` commands that run as the daemon's user, such as `["nginx -s reload"]`.
   allowActivate: v.optional(v.array(trimmedString), []),
   // The capabilities, devices and host folders that a container image may ask for.

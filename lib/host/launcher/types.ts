@@ -30,6 +30,8 @@ export interface LaunchConfig {
   readonly output?: 'inherit' | 'ignore'
   /** The app user; defaults to the launcher's. */
   readonly user?: AppUser | null
+  /** `[app] capabilities`, recorded to detect a change. `user` has all that the app gets. */
+  readonly capabilities?: readonly string[]
   /** Allowed `host:port` values; any by default. */
   readonly addresses?: readonly string[] | null
   /** `[app] allowContainer`. A launcher that cannot isolate containers never has it. */

@@ -94,7 +94,7 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   const journal = logsToJournal(context)
     ? new (await import('../journal-output.ts')).JournalOutput(process.stderr)
     : null
-  const { allowContainer } = config.app
+  const { allowContainer, capabilities } = config.app
   const launch = {
     home,
     daemon: program,
@@ -102,6 +102,7 @@ export async function run(context: CommandContext): Promise<CommandResult> {
     user,
     addresses,
     allowContainer,
+    capabilities,
     own: selfUpdate
   }
   const exit = await runLauncher(launch, log, (slot, bytes) => journal?.write(slot, bytes))
@@ -127,6 +128,11 @@ type LaunchPolicy = Required<Pick<LaunchConfig, 'user' | 'addresses'>>
  */
 async function resolveLaunchPolicy({ app }: NodeConfig, home: string): Promise<LaunchPolicy> {
   const { addresses } = app
+  if (app.user === null && app.capabilities.length > 0) {
+    throw new OtaError('CONFIG_INVALID', '[app] capabilities needs [app] user', {
+      hint: 'set [app] user and run the node as root, as ota-node setup does'
+    })
+  }
   if (app.user === null) return { user: null, addresses }
   const { findUser } = await import('../../../host/sandbox/privileges/app-user.ts')
   const user = await findUser(app.user)
@@ -134,7 +140,9 @@ async function resolveLaunchPolicy({ app }: NodeConfig, home: string): Promise<L
     const { createHome, withHomeAccess } =
       await import('../../../host/sandbox/privileges/home-access.ts')
     await createHome(home)
-    return { user: await withHomeAccess(user, home), addresses }
+    const { withCapabilities } = await import('../../../host/sandbox/privileges/capabilities.ts')
+    const granted = await withCapabilities(user, app.capabilities)
+    return { user: await withHomeAccess(granted, home), addresses }
   }
   throw new OtaError('CONFIG_INVALID', `[app] user = "${app.user}" needs a launcher run by root`, {
     hint: 'run as root, or remove [app] user to run the app as the same user as the daemon'

@@ -27,6 +27,7 @@ const launchFile = json.struct({
   user: json.optional(json.nullable(json.struct({ name: json.string }))),
   addresses: texts,
   allowContainer: texts,
+  capabilities: texts,
   own: json.opaque
 })
 
@@ -70,12 +71,13 @@ async function changesLauncher({ home, file }: HomePlan): Promise<boolean> {
   const text = await readFile(join(home, 'run', 'launch.json'), 'utf8').catch(() => '')
   const launched = json.parseOr(launchFile, text, () => null)
   if (launched === null) return true
-  const { user, addresses, allowContainer, own } = launched
-  const found = [user?.name, addresses, allowContainer ?? [], Boolean(own)]
+  const { user, addresses, allowContainer, capabilities, own } = launched
+  const found = [user?.name, addresses, allowContainer ?? [], capabilities ?? [], Boolean(own)]
   const wanted = [
     config.app.user,
     config.app.addresses,
     config.app.allowContainer,
+    config.app.capabilities,
     hasSelfUpdate(config)
   ]
   return JSON.stringify(found) !== JSON.stringify(wanted)

@@ -9,6 +9,8 @@ export interface AppUser {
   readonly gid: number
   /** Set when the user cannot search a parent folder of the home. */
   readonly mount?: HomeMount
+  /** Granted by the operator, such as `CAP_NET_ADMIN`. */
+  readonly capabilities?: readonly string[]
 }
 
 /** In the app's mount namespace, `closed` is replaced by a folder that holds only the home. */

@@ -36,8 +36,8 @@ export const defaultUmask = 0o022
 const enter = 'echo $$ > "$0/cgroup.procs" && exec "$@"'
 
 /**
- * Uses `setpriv` to switch user and groups, clear capabilities and forbid new privileges. Without
- * it, the caller's `spawn` switches user. `group` is the slot's existing cgroup.
+ * Uses `setpriv` to switch user and groups, keep only the user's capabilities and forbid new privileges.
+ * Without it, the caller's `spawn` switches user. `group` is the slot's existing cgroup.
  */
 export function dropPrivileges(
   argv: readonly string[],
@@ -73,7 +73,7 @@ export function dropPrivileges(
   const userArgs =
     other === null
       ? []
-      : [`--reuid=${other.uid}`, `--regid=${other.gid}`, groups, '--inh-caps=-all']
+      : [`--reuid=${other.uid}`, `--regid=${other.gid}`, groups, ...capabilityArgs(other)]
   const dropped = [setpriv, ...userArgs, '--no-new-privs', '--']
   const entered = inGroup === null ? [] : ['/bin/sh', '-c', enter, inGroup]
   const mounted = other?.mount === undefined ? [] : mountArgv(other.mount)
@@ -83,6 +83,13 @@ export function dropPrivileges(
       ? { argv: [...wrappers, ...command], env }
       : behindWrappers(wrappers, { argv: command, env })
   return { ...wrapped, limits, noNewPrivileges: true }
+}
+
+/** Only ambient capabilities outlast an `exec`, and each must also be inheritable. */
+function capabilityArgs({ capabilities = [] }: AppUser): readonly string[] {
+  const added = capabilities.map((name) => `+${name.replace('CAP_', '').toLowerCase()}`)
+  const inheritable = `--inh-caps=${['-all', ...added].join()}`
+  return added.length === 0 ? [inheritable] : [inheritable, `--ambient-caps=${added.join()}`]
 }
 
 function umaskArgv(umask: number | undefined, support: ConfinementSupport): readonly string[] {

@@ -83,7 +83,11 @@ export const nodeSettings: Table = {
   ...each('network, invite, slot', by('join', 'invite', 'reset-identity')),
   level: by('level'),
   channel: by('channel'),
-  ...each('args, user, hostPorts, umask, env, envFile, listen, health', fails, 'app.'),
+  ...each(
+    'args, user, capabilities, hostPorts, umask, env, envFile, listen, health',
+    fails,
+    'app.'
+  ),
   ...each('command, allowActivate, allowContainer, processes, addresses', refuses, 'app.'),
   ...each('handover, stopTimeout, drain, linger', slows, 'app.'),
   ...each('startTimeout, healthInterval', by('failing settings', 'slow settings'), 'app.'),
