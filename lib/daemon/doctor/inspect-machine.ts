@@ -9,6 +9,7 @@ import type { Disk } from '../../core/base/ports.ts'
 import { Home } from '../../host/deploy/home/home.ts'
 import { probeCapabilities, type Capabilities } from '../../host/deploy/host-capabilities.ts'
 import { runningPid } from '../../host/launcher/pid-files.ts'
+import { runsReplacedNode } from '../../host/launcher/running-node.ts'
 import { detectConfinement } from '../../host/sandbox/privileges/drop.ts'
 import type { ConfinementSupport } from '../../host/sandbox/privileges/limits.ts'
 import { managesCgroup, readLimit } from '../../host/system/proc.ts'
@@ -37,6 +38,7 @@ export interface MachineFacts {
   /** Whether systemd is running, and the unit that starts this home. */
   readonly systemd: { readonly runs: boolean; readonly unit: string | null }
   readonly launcherPid: number | null
+  readonly runsReplacedNode: boolean
   /** Whether the running launcher manages a cgroup for the app. */
   readonly hasCgroup: boolean
   /** The soft open-file limit of the launcher, or of this process if none is running. */
@@ -68,6 +70,7 @@ export async function inspectMachine(disk: Disk, home: string): Promise<MachineF
     confinement: await detectConfinement({ readOnly: true }),
     systemd: await inspectSystemd(home),
     launcherPid,
+    runsReplacedNode: runsReplacedNode(launcherPid),
     hasCgroup: managesCgroup(launcherPid),
     openFiles: readOpenFileLimit(launcherPid),
     previous: await inspectPrevious(site, pointer?.prev ?? null),

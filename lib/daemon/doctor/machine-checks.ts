@@ -1,4 +1,5 @@
 /** The `doctor` checks of the machine and home, as pure functions of the gathered facts. */
+import { replacedNodeText } from '../../host/launcher/running-node.ts'
 import { relative } from 'node:path'
 import type { MachineFacts, PathPermissions } from './inspect-machine.ts'
 import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
@@ -126,7 +127,12 @@ function checkLimits({ confinement, hasCgroup }: MachineFacts): Finding {
   return finding('limits', 'warn', 'memory limits cannot be enforced', 'install util-linux')
 }
 
-function checkService({ systemd, launcherPid }: MachineFacts): Finding {
+function checkService({ systemd, launcherPid, runsReplacedNode }: MachineFacts): Finding {
+  if (runsReplacedNode) {
+    const restart =
+      systemd.unit === null ? 'restart ota-node' : `run: systemctl restart ${systemd.unit}`
+    return finding('service', 'warn', replacedNodeText, `when the app may stop, ${restart}`)
+  }
   if (systemd.unit !== null) return finding('service', 'ok', `${systemd.unit} starts this home`)
   const launcherNote = launcherPid === null ? '' : `, process ${launcherPid} runs it`
   const text = `no service starts this home after a reboot${launcherNote}`
@@ -141,7 +147,12 @@ function checkOpenFiles({ openFiles }: MachineFacts): Finding {
   const text = `${openFiles} open files at most`
   if (openFiles >= recommendedOpenFiles) return finding('open-files', 'ok', text)
   const state = openFiles >= minOpenFiles ? 'warn' : 'fail'
-  return finding('open-files', state, text, 'raise it: LimitNOFILE=65536 in the unit, or ulimit -n')
+  return finding(
+    'open-files',
+    state,
+    text,
+    'raise it: LimitNOFILE=1048576 in the unit, or ulimit -n'
+  )
 }
 
 function checkRollback({ previous, running }: MachineFacts): Finding {

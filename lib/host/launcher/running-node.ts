@@ -1,4 +1,5 @@
-import { existsSync } from 'node:fs'
+import { existsSync, readlinkSync } from 'node:fs'
+import { unlessUnreadable } from '../system/files.ts'
 
 /** The kernel appends this to the path of a removed executable. */
 const gone = / \(deleted\)$/
@@ -7,4 +8,12 @@ const gone = / \(deleted\)$/
 export function runningNode(): string {
   const path = process.execPath.replace(gone, '')
   return process.platform !== 'linux' || existsSync(path) ? path : '/proc/self/exe'
+}
+
+export const replacedNodeText =
+  'the launcher still runs a Node that has been replaced, and lacks the fixes of the new one'
+
+/** Whether a process outlives its executable, as the launcher does after a package upgrade. */
+export function runsReplacedNode(pid: number | null): boolean {
+  return pid !== null && gone.test(unlessUnreadable(() => readlinkSync(`/proc/${pid}/exe`)) ?? '')
 }

@@ -49,6 +49,7 @@ const good: MachineFacts = {
   },
   systemd: { runs: true, unit: 'ota-node@demo.service' },
   launcherPid: 7,
+  runsReplacedNode: false,
   hasCgroup: true,
   openFiles: 65_536,
   previous: { release: 'r'.repeat(52), fault: null },
@@ -71,6 +72,12 @@ const feeds = (...list: readonly string[]) => ({
   feeds: list.map((value) => ({ key: 'k', state: value }))
 })
 const slot = (value: string) => ({ slot: { slot: 3, invite: 'i', state: value, reason: 'x' } })
+
+test('a launcher on a replaced Node needs a restart', (t) => {
+  const found = machineFinding('service', { runsReplacedNode: true })
+  t.is(found?.state, 'warn')
+  t.ok(JSON.stringify(found).includes('systemctl restart ota-node@demo.service'))
+})
 
 test('a healthy machine passes every check', (t) => {
   const ids = 'modes space jail egress snapshot isolation limits service open-files way-back'
