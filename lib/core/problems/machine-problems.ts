@@ -35,12 +35,13 @@ export function partsFault(subject: Subject): Finding | null {
   // A fault of the disk explains that of the cache, and is listed itself.
   const parts = all.filter(({ part }) => part !== 'cache' || disk === undefined)
   if (parts.length === 0) return null
+  const retried = parts.some(({ part }) => !limitAdvice.has(part)) ? '; the node keeps trying' : ''
   const ports = onNode(subject, 'to see which program has the port', { kind: 'list-ports' })
   return {
     kind: 'parts',
     severity: 'warning',
     release: null,
-    text: `${parts.map(describePart).join('; ')}; the node keeps trying`,
+    text: `${parts.map(describePart).join('; ')}${retried}`,
     figure: null,
     remedies: [
       ...(parts.some(({ code }) => code === 'EADDRINUSE') ? [ports] : []),
@@ -87,7 +88,19 @@ export function withOtherCopyFirst(subject: Subject, problem: Problem): Problem 
   return { ...problem, remedies: [stopOtherCopy(subject), ...problem.remedies] }
 }
 
+const limitAdvice = new Map([
+  ['nofile', 'raise LimitNOFILE in its unit, or ulimit -n, and restart it'],
+  ['memory', 'that needs a cgroup with the memory controller'],
+  ['pids', 'that needs a cgroup, or [app] user']
+])
+
 export function describePart({ part, number, code }: PartFault): string {
+  const advice = limitAdvice.get(part)
+  if (advice !== undefined) {
+    return code === 'UNSUPPORTED'
+      ? `cannot apply limits.${part} to its app: ${part === 'nofile' ? 'that needs prlimit' : advice}`
+      : `gives its app ${code} open files, not the ${number} of limits.${part}: ${advice}`
+  }
   if (part === 'probe')
     return `cannot probe its app, because another instance of the program answers on port ${number}`
   if (part === 'tcp' || part === 'udp')

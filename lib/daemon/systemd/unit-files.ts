@@ -118,6 +118,7 @@ const persistComment = '# The disk of persist/'
 const versionLines = [
   /^Type=(?:exec|notify)$/,
   /^TimeoutStopSec=(?:60|3700)$/,
+  /^LimitNOFILE=(?:65536|1048576)$/,
   /^(?:NotifyAccess=all|TimeoutStartSec=infinity|SuccessExitStatus=130 143)$/,
   /^(?:ConditionPathExists=.*ota-node(?:\.js)?|RequiresMountsFor=.*)$/,
   /^(?:SyslogIdentifier=ota-node@\S+|ExecReload=.*USR2.*|Environment=OTA_NODE_LOG=journal)$/
@@ -217,7 +218,8 @@ function serviceText(unit: UnitOptions): string {
     'OOMPolicy=continue',
     '# The launcher makes control groups for the app, and drops its rights: no User= here.',
     'Delegate=yes',
-    'LimitNOFILE=65536',
+    // The most that a release can ask for.
+    'LimitNOFILE=1048576',
     'UMask=0077',
     // A minimal Debian has no /bin/kill.
     "ExecReload=/bin/sh -c 'kill -USR2 $MAINPID'",

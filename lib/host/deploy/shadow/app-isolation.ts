@@ -6,6 +6,7 @@ import { runBounded, type CommandResult, type RunBounds } from '../../system/run
 import type { ShadowJob } from './messages.ts'
 import { behindWrappers, type Command } from '../../sandbox/privileges/app-environment.ts'
 import { unlessUnreadable } from '../../system/files.ts'
+import { readLimit } from '../../system/proc.ts'
 
 export interface AppIsolation {
   /** The program's name if it is missing, as an operator's command may be; otherwise null. */
@@ -40,7 +41,9 @@ export function processIsolation({ argv, cwd, env, limits }: ShadowJob): AppIsol
 
 /** Drops this process's capabilities, so that the app cannot use or inspect them. */
 function confine({ argv, env }: Command, { nofile }: ShadowJob['limits']): Command {
-  const limits = ['prlimit', '--core=0', ...(nofile === null ? [] : [`--nofile=${nofile}`])]
+  const hard = readLimit('self', 'open files')?.hard ?? Infinity
+  const files = nofile === null ? [] : [`--nofile=${Math.min(nofile, hard)}`]
+  const limits = ['prlimit', '--core=0', ...files]
   const drop =
     process.getuid?.() === 0
       ? ['unshare', '--user', '--map-user=65534', '--map-group=65534', 'setpriv']

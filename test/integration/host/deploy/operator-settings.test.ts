@@ -151,27 +151,27 @@ test('another instance on the probed port is noticed, but no reverse proxy', opt
     return { ...node, other, probed, own }
   }
   await inParallel(
-    async () => t.alike((await beside('proxy.cjs')).host.daemon.deployer.probeFaults, []),
-    async () => t.alike((await beside('main.cjs', serve)).host.daemon.deployer.probeFaults, []),
+    async () => t.alike((await beside('proxy.cjs')).host.daemon.deployer.appFaults, []),
+    async () => t.alike((await beside('main.cjs', serve)).host.daemon.deployer.appFaults, []),
     async () => {
       const { deployer } = (await beside('main.cjs', undefined, true)).host.daemon
-      await until(() => deployer.probeFaults.length > 0)
-      t.is(deployer.probeFaults[0]?.listener, 'api', 'a command that names the port')
+      await until(() => deployer.appFaults.length > 0)
+      t.is(deployer.appFaults[0]?.listener, 'api', 'a command that names the port')
     },
     async () => {
       const { host, other, probed, own } = await beside('main.cjs')
       const fault = { part: 'probe', number: probed, code: 'EADDRINUSE', listener: 'api' }
-      t.alike(host.daemon.deployer.probeFaults, [fault])
+      t.alike(host.daemon.deployer.appFaults, [fault])
       other.kill()
       await once(other, 'exit')
       const sinceMs = host.daemon.deployer.passingForMs ?? Infinity
       await until(() => (host.daemon.deployer.passingForMs ?? 0) > sinceMs + 1_500)
-      t.alike(host.daemon.deployer.probeFaults, [fault], 'its exit is no failure of this app')
+      t.alike(host.daemon.deployer.appFaults, [fault], 'its exit is no failure of this app')
       await host.stop()
       host.local = { ...host.local, listen: { api: `127.0.0.1:${own}` } }
       await host.start()
       await host.daemon.until(({ slots, live }) => slots[live]?.status === 'healthy')
-      t.alike(host.daemon.deployer.probeFaults, [])
+      t.alike(host.daemon.deployer.appFaults, [])
     }
   )
 })
