@@ -5,6 +5,7 @@ import { SECOND } from '../../core/base/units.ts'
 import { awaitsNewSettings, mayApplySettings } from '../../core/cutover/edges/new-settings.ts'
 import { isSettingsHandover } from '../../core/cutover/edges/operation.ts'
 import type { Event } from '../../core/cutover/events.ts'
+import { describeFailureReason } from '../../core/cutover/failure-reasons.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import { versionHealth } from '../../core/cutover/version-health.ts'
 import type { JournalDraft } from '../../core/records/journal-line.ts'
@@ -32,6 +33,7 @@ export interface SettingsView {
 }
 
 const applied: SettingsView = { state: 'applied' }
+const pending: SettingsView = { state: 'pending' }
 const needsRestart: SettingsView = { state: 'restart', fault: 'the change needs a restart' }
 
 export interface SettingsHandoverDeps extends HomeContext {
@@ -39,7 +41,9 @@ export interface SettingsHandoverDeps extends HomeContext {
   readonly failures: FailureStore
   readonly runners: RunnerSet
   readonly state: () => CutoverState
-  readonly isMemoryLow: () => Promise<boolean>
+  readonly mustStopFirst: () => Promise<boolean>
+  /** Checks the installed files. If one has changed, its repair has begun. */
+  readonly isIntact: (release: string) => Promise<boolean>
   readonly enqueue: (task: () => Promise<void>) => void
   readonly emit: (event: Event) => void
 }
@@ -70,18 +74,19 @@ export class SettingsHandover {
 
   /** Call it for each step of the cutover, before the step's commands are queued. */
   onStep(lines: readonly JournalDraft[], { op, pointer }: CutoverState): void {
-    const edges = lines.flatMap((line) =>
-      line.tag === 'edge' && isSettingsHandover(line) ? [line.edge] : []
+    const own = lines.flatMap((line) =>
+      line.tag === 'edge' && isSettingsHandover(line) ? [line] : []
     )
+    const edges = own.map(({ edge }) => edge)
     const isInterrupted = !this.#hasRecovered && (op === null || !isSettingsHandover(op))
     this.#hasRecovered = true
-    const hasFailed = edges.some((edge) => failureEdges.includes(edge))
+    const failed = own.find(({ edge }) => failureEdges.includes(edge))
     if (!isInterrupted && edges.length === 0 && this.#settledSeq === (pointer?.seq ?? 0)) return
     this.#run(async () => {
       if (edges.includes(edgeNumbers.beginHandover) && pointer !== null)
         await this.#begin(pointer.release)
       if (edges.includes(edgeNumbers.finishCommit)) await this.#deps.disk.remove(this.#backup)
-      else if (hasFailed || isInterrupted || op?.state === 'back') await this.#restore(hasFailed)
+      else if (failed || isInterrupted || op?.state === 'back') await this.#restore(failed)
       await this.#check()
     })
   }
@@ -101,7 +106,7 @@ export class SettingsHandover {
   onChanged(): void {
     this.#changes++
     this.#rejected = null
-    this.view = { state: 'pending' }
+    this.view = pending
     this.#run(async () => await this.#check())
   }
 
@@ -150,18 +155,18 @@ export class SettingsHandover {
     log('settings-changed', { text: `handing over to ${what}` })
   }
 
-  async #restore(hasFailed: boolean): Promise<void> {
+  async #restore(failed?: { readonly reason: string | null }): Promise<void> {
     const { disk, home, failures, log } = this.#deps
     if ((await disk.stat(this.#backup)) === null) return
     const { release } = await readRunSpec(disk, this.#backup)
     const tried = await orNull(() => readRunSpec(disk, home.runSpec(release)))
     await disk.rename(this.#backup, home.runSpec(release))
-    if (!hasFailed || tried === null) return
+    if (failed === undefined || tried === null) return
     await failures.settled()
     const failure = failures.all.findLast((entry) => entry.release === release)
     // The release is not at fault.
     failures.clear(release)
-    const cause = failure?.message ?? 'it did not take over'
+    const cause = failure?.message ?? describeFailureReason(failed.reason ?? 'it did not take over')
     this.#restart?.onFallback(cause)
     const fault = `the app failed with the new settings: ${cause}`
     const view = { state: 'failed', fault, ...(failure && { failure }) } as const
@@ -186,13 +191,17 @@ export class SettingsHandover {
 
   /** Requests a handover if one is due and possible. */
   async #advance(state: CutoverState): Promise<SettingsView> {
-    const { disk, home, files, runners, clock, isMemoryLow, emit } = this.#deps
+    const { disk, home, files, runners, clock, mustStopFirst, isIntact, emit } = this.#deps
     const { pointer, op, fault, suspended, isDaemon } = state
     if (pointer === null || isDaemon || suspended.includes(pointer.release)) return applied
     const running = await readRunSpec(disk, home.runSpec(pointer.release))
     if (runners.find(running)?.program === undefined) return applied
-    const wanted = await files.currentSpec(pointer.release)
     const isOwn = op !== null && isSettingsHandover(op)
+    const mayApply = mayApplySettings(state, clock.wallMs())
+    // Changed files are repaired while the old process still serves. One of them may be `ota.json`.
+    const isAsked = mayApply && !isOwn && this.view.state === 'pending'
+    if (isAsked && !(await isIntact(pointer.release))) return pending
+    const wanted = await files.currentSpec(pointer.release)
     const unknown = unknownProcesses(wanted).find((name) => !running.selected?.includes(name))
     if (unknown !== undefined)
       return { state: 'failed', fault: `the release has no process "${unknown}"` }
@@ -207,13 +216,13 @@ export class SettingsHandover {
     }
     if (!isOwn && this.#rejected?.settings === this.#settingsOf(wanted)) return this.#rejected.view
     if (fault !== null || op?.state === 'stuck') return needsRestart
-    if (mayApplySettings(state, clock.wallMs())) {
+    if (mayApply && (isAsked || (await isIntact(pointer.release)))) {
       const { handover, warmMs, level, split, maxPauseMs } = wanted
       const plan = { handover, warmMs, level, split, maxPauseMs }
       const isManual = this.#restart?.isDue === true
-      emit({ tag: 'apply-settings', plan, isManual, isMemoryLow: await isMemoryLow() })
+      emit({ tag: 'apply-settings', plan, isManual, mustStopFirst: await mustStopFirst() })
     }
-    return { state: 'pending' }
+    return pending
   }
 
   /**

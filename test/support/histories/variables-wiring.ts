@@ -103,13 +103,14 @@ export class VariablesWiring {
       state,
       enqueue,
       failures: new FailureStore(clock, disk, home.path),
+      isIntact: () => Promise.resolve(true),
       runners: { find: () => ({ program: {} }) } as unknown as SettingsHandoverDeps['runners'],
       files: {
         currentSpec,
         reapplyConfig: async (release) =>
           void (await writeRunSpec(disk, home.runSpec(release), await currentSpec(release)))
       },
-      isMemoryLow: async () => false,
+      mustStopFirst: async () => false,
       emit: (event) => this.#app.tell(event)
     })
     this.#process = { settings, clock, enqueue }

@@ -18,6 +18,8 @@ interface HomeRepairDeps
   readonly clock: Clock
   /** Without it, trees are not repaired. */
   readonly source?: TreeSource
+  /** Called after a repair, which may have moved changed files to `rescued/`. */
+  readonly onRescued: () => void
 }
 
 /** The repairs of a deployer's files. */
@@ -42,6 +44,7 @@ export class HomeRepair {
     const hasDownload = async (op: number) => (await disk.stat(home.work(op))) !== null
     // A newer release may have been refused because it needed the damaged files.
     const onRepaired = (): void => {
+      deps.onRescued()
       for (const { release, active, why, code } of state().quarantine) {
         if (active && why === 'host' && code === 'unavailable')
           deps.emit({ tag: 'retry', release, isRepaired: true })
@@ -141,9 +144,10 @@ class StartGuard {
     const { op, slots } = state()
     const other = slots[otherSlot(slot)]
     this.#postponed.delete(slot)
-    const isRunning = other?.release === release && isUp(other.status)
-    this.verified = isRunning ? null : release
-    if (isRunning || (await repair.check(release))) return await task()
+    // A return to a version that is still running must not wait.
+    const isReturn = command.restart && other?.release === release && isUp(other.status)
+    this.verified = isReturn ? null : release
+    if (isReturn || (await repair.check(release))) return await task()
     this.#postponed.set(slot, command)
     const isSwitching = op !== null && (op.state === 'back' || !command.restart)
     this.#afterRepair(release, isSwitching ? upgradeWaitMs : null, async (isRepaired) => {

@@ -42,7 +42,7 @@ export class TreeRepair {
     return [...this.#repairs.keys()].some(this.#deps.isNeeded)
   }
 
-  /** Checks a release that no process runs. If it is not intact, its repair has begun. */
+  /** Checks a release that is about to start. If it is not intact, its repair has begun. */
   async check(release: string): Promise<boolean> {
     const { disk, files, home } = this.#deps
     if (this.#repairs.has(release) || !(await files.isStartable(release))) {
