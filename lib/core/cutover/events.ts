@@ -57,8 +57,8 @@ export type Event =
       readonly mayPause?: boolean
       /** The rollout is immediate, so checks that are only preferred are left out. */
       readonly skipsChecks?: boolean
-      /** There is no memory for two versions at once. */
-      readonly isMemoryLow?: boolean
+      /** The memory or a port is not enough for two versions at once. */
+      readonly mustStopFirst?: boolean
       /** The release has a `release` command that has not succeeded in this op. */
       readonly needsReleaseCommand?: boolean
     }
@@ -168,7 +168,7 @@ export type Event =
   | {
       readonly tag: 'apply-settings'
       readonly plan: Pick<HandoverPlan, 'handover' | 'warmMs' | 'level' | 'split' | 'maxPauseMs'>
-      readonly isMemoryLow: boolean
+      readonly mustStopFirst: boolean
       /** Somebody has asked for a restart, and waits for it. */
       readonly isManual?: boolean
     }

@@ -128,7 +128,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       ...faultDeps(context, deployer, processes, () => node.runs()),
       canMigrateDown: async (pointer) => await canMigrateDown(disk, deployer.home, pointer),
       checkDisk: createDiskCheck(context),
-      partFaults: () => [...deployer.probeFaults, ...partFaults(context, store, gossip, deployer)],
+      partFaults: () => [...deployer.appFaults, ...partFaults(context, store, gossip, deployer)],
       alarms: () => hostAlarms(deployer, gossip),
       store,
       gossip,
@@ -346,7 +346,7 @@ function deployerDeps(deployer: Deployer, { disk }: DaemonContext) {
     traffic: deployer.traffic,
     verifyCommand: deployer.folders.verifyCommand,
     responsibility: () => deployer.responsibility,
-    isMemoryLow: async () => await deployer.isMemoryLow(),
+    mustStopFirst: async () => await deployer.mustStopFirst(),
     needsReleaseCommand: async (op, release) =>
       (await deployer.services.isCheckDue(op, release)) ||
       (await deployer.folders.command.isDue(op, release)),

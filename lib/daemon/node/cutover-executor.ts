@@ -46,7 +46,13 @@ export interface CutoverExecutorDeps {
   readonly ports: NodePorts
   readonly services: Pick<
     NodeDeps,
-    'authority' | 'deployer' | 'store' | 'builder' | 'homes' | 'isMemoryLow' | 'needsReleaseCommand'
+    | 'authority'
+    | 'deployer'
+    | 'store'
+    | 'builder'
+    | 'homes'
+    | 'mustStopFirst'
+    | 'needsReleaseCommand'
   >
   readonly options: Pick<NodeOptions, 'platform'>
   readonly queue: FailStopQueue
@@ -316,7 +322,7 @@ export class CutoverExecutor {
       const mayPause = this.#deps.mayPause(fromZ32(release))
       this.#deps.queue.push(async () => {
         const { services } = this.#deps
-        const isMemoryLow = (await services.isMemoryLow?.()) === true
+        const mustStopFirst = (await services.mustStopFirst?.()) === true
         // Its command has succeeded here, and would now fail because of the outage.
         const isInOutage = this.#deps.retriesDuringOutage(release)
         const needsReleaseCommand =
@@ -325,7 +331,7 @@ export class CutoverExecutor {
         // A jail can show nothing new about a release that has already served here.
         const isRetry = rules?.shadowsEarly === true && release in this.#persisted.attempts
         const skipsChecks = isRetry || isInOutage || rules?.skipsPreInstallChecks === true
-        const facts = { mayPause, isMemoryLow, needsReleaseCommand, skipsChecks }
+        const facts = { mayPause, mustStopFirst, needsReleaseCommand, skipsChecks }
         await this.step({ tag: 'confirmed', op, ...facts })
       })
     } else if (result.tag === 'withhold') this.push({ tag: 'withhold', release })

@@ -75,8 +75,8 @@ export interface NodeDeps {
   readonly homes?: readonly string[]
   /** How critical the app currently is, from 0 to 100. Default: 0. */
   readonly responsibility?: () => number
-  /** Whether memory is too low to run two versions at once. Default: false. */
-  readonly isMemoryLow?: () => Promise<boolean>
+  /** Whether the memory or a port is not enough for two versions at once. Default: false. */
+  readonly mustStopFirst?: () => Promise<boolean>
   /** Whether an op's release command has yet to succeed. Default: false. */
   readonly needsReleaseCommand?: (op: number, release: string) => Promise<boolean>
   /** Describes the disk space shortfall for a release; empty if there is none. */

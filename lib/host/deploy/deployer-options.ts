@@ -7,7 +7,7 @@ import type { ChannelVariables } from './spec/channel-variables.ts'
 
 export interface DeployerOptions extends Omit<
   FileExecutorOptions,
-  'isLauncherUnfit' | 'log' | 'failures' | 'variablesOf'
+  'launcherAge' | 'log' | 'failures' | 'variablesOf'
 > {
   /** Absolute path. */
   readonly home: string

@@ -23,7 +23,8 @@ import { launcherAge, oldLauncherWarning, type LauncherAge } from '../launcher/l
 import { LauncherClient } from '../launcher/launcher-client.ts'
 import type { LauncherEvent, LauncherView } from '../launcher/types.ts'
 import type { VerifiedTree } from '../workers/tree-messages.ts'
-import { startedAt } from '../launcher/pid-files.ts'
+import { replacedNodeText, runsReplacedNode } from '../launcher/running-node.ts'
+import { runningPid, startedAt } from '../launcher/pid-files.ts'
 import { FailureStore } from './diagnostics/failure-store.ts'
 import { OutputMask } from './diagnostics/output-mask.ts'
 import { hasHadVariables, valuesInUse } from './diagnostics/values-in-use.ts'
@@ -51,6 +52,7 @@ import { isLoaded } from './supervisor/control.ts'
 import { HostFaultMonitor } from './host-faults/host-fault-monitor.ts'
 import { RunnerServices } from './runner/runner-services.ts'
 import { SlotDispatcher } from './slot-dispatcher.ts'
+import { competeForPort } from './spec/addresses.ts'
 import { keepDefaultProxies } from './spec/default-proxies.ts'
 import { recoverHome } from './recover-home.ts'
 import { OperatorHooks } from './state/operator-hooks.ts'
@@ -117,7 +119,7 @@ export class Deployer extends Resource {
     const variablesOf = (release: string) => options.variables?.for(release, this.#state) ?? []
     const findMissingDisk = async (release: string) => await this.persistDisk.faultOf(release)
     const own = {
-      isLauncherUnfit: () => this.#launcherAge === 'unfit',
+      launcherAge: () => this.#launcherAge,
       findMissingDisk,
       hooks: () => this.hooks,
       log,
@@ -131,7 +133,7 @@ export class Deployer extends Resource {
       commands: new TestRunner(parts),
       measuredPid: (slot, view) => this.#processes?.measuredPid(slot, view) ?? null
     })
-    this.repair = new HomeRepair(parts)
+    this.repair = new HomeRepair({ ...parts, onRescued: () => this.folders.written.watch() })
     this.hooks = new OperatorHooks(parts)
     this.fileTimes = this.own(new FileTimes(parts))
     this.folders = new ReleaseFolders({ ...parts, hasFailedProbe: () => this.hasFailedProbe })
@@ -146,8 +148,9 @@ export class Deployer extends Resource {
     this.#hostFaults = new HostFaultMonitor({ ...parts, emit, findMissingDisk })
     const usesPersist = async (release: string) => await this.#files.persistent.isUsedBy(release)
     this.persistDisk = new PersistDiskMonitor({ ...parts, usesPersist })
-    const isMemoryLow = async () => await this.isMemoryLow()
-    this.settings = this.own(new SettingsHandover({ ...parts, isMemoryLow }))
+    const mustStopFirst = async () => await this.mustStopFirst()
+    const isIntact = async (release: string) => (await this.repair.trees?.check(release)) ?? true
+    this.settings = this.own(new SettingsHandover({ ...parts, mustStopFirst, isIntact }))
     this.furtherProcesses = this.own(new ProcessMonitor(parts))
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
@@ -186,14 +189,18 @@ export class Deployer extends Resource {
     return this.#requireJournal().notes
   }
 
-  /** The probed ports on which another instance of the program answers. */
-  get probeFaults(): readonly PartFault[] {
-    return this.#processes?.otherInstances.faults ?? []
+  /** The probed ports on which another instance answers, and the limits that the app does not get. */
+  get appFaults(): readonly PartFault[] {
+    return this.#processes?.faultsOf(this.#state?.live ?? 'a') ?? []
   }
 
   warningsOf(release: string): readonly string[] {
     const ofPorts = this.#processes?.listeners.warningsOf(release) ?? []
-    return this.#launcherAge === 'current' ? ofPorts : [oldLauncherWarning, ...ofPorts]
+    if (this.#launcherAge !== 'current') return [oldLauncherWarning, ...ofPorts]
+    const launcher = runningPid(this.home.run, 'launcher.pid')
+    return runsReplacedNode(launcher)
+      ? [`${replacedNodeText}: restart ota-node`, ...ofPorts]
+      : ofPorts
   }
 
   /** Sets the single listener and replays earlier events. */
@@ -293,12 +300,14 @@ export class Deployer extends Resource {
     return await this.#files.describeDiskShortfall(release)
   }
 
-  /** Whether two versions of the app at once would need more memory than there is. */
-  async isMemoryLow(): Promise<boolean> {
+  /** Whether the memory or a port is not enough for two versions of the app at once. */
+  async mustStopFirst(): Promise<boolean> {
     const { live, op } = this.#state ?? this.recovered.state
     const next = op && (await this.#options.runners.lookUp(this.#parts(), op.release))
     // A release without a program needs no memory, and must be started before the old one stops.
     if (next !== null && next.runner.program === undefined) return false
+    const running = op?.from && (await this.#options.runners.lookUp(this.#parts(), op.from.release))
+    if (next && running && competeForPort(running.spec, next.spec)) return true
     const view = await this.#launcher().slot(live)
     const pid = view && (this.#processes?.measuredPid(live, view) ?? null)
     return pid !== null && lacksMemory(residentBytes(pid))

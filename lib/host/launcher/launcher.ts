@@ -22,6 +22,7 @@ import {
   type LauncherPolicy
 } from '../sandbox/privileges/launcher-policy.ts'
 import { isSendable } from './app-channel.ts'
+import type { SavedApp } from './app-file.ts'
 import type { LaunchConfig, LauncherView, OutputListener, SpawnOrder } from './types.ts'
 import { DaemonSupervisor } from './daemon-supervisor.ts'
 import { Frontend } from './frontend.ts'
@@ -117,7 +118,10 @@ export class Launcher {
     this.#front = new Frontend({
       pids: this.#pids,
       slots: this.#slots,
-      failed: (slot, error) => log('front-failed', { slot, message: error.message })
+      failed: (slot, error) => {
+        log('front-failed', { slot, message: error.message })
+        this.#slots[slot].failListening()
+      }
     })
     this.#server = new ControlServer((command, request) => this.#perform(command, request))
     this.#selector = config.own
@@ -184,7 +188,7 @@ export class Launcher {
   }
 
   async #stop(code: number): Promise<void> {
-    this.#front.close()
+    this.#front.addresses.close()
     this.#server.close()
     this.#selector?.close()
     this.#fallback.disable()
@@ -239,15 +243,22 @@ export class Launcher {
       pids: this.#pids,
       routes: this.#routes,
       incarnation: { raise: () => this.#counter().raise(), last: () => this.#counter().last },
-      socket: (socket) => this.#front.descriptor(socket),
+      socket: (socket) => this.#front.addresses.descriptor(name, socket),
       output: (bytes, release) => {
         this.#output?.write(bytes, release)
         this.#onOutput(name, bytes)
       },
-      confine: async (order) => await this.#confinement.confine(name, order),
+      confine: async (order) => {
+        await this.#front.prepare(name)
+        return await this.#confinement.confine(name, order)
+      },
       drain: async (target, how, stop) => await this.#front.drain(name, target, how, stop),
       block: (ports) => this.#front.block(name, ports),
-      sweep: async () => await this.#confinement.sweep(name),
+      sweep: async () => {
+        await this.#confinement.sweep(name)
+        // A handover is over once the old process has ended, so the new addresses must be open then.
+        await this.#front.addresses.idle()
+      },
       oom: async (signal) => await this.#confinement.oom(name, signal),
       onKilled: this.#onKilled,
       onExit: () => {
@@ -258,6 +269,7 @@ export class Launcher {
         this.#log(`slot-${event.what}`, { slot: name })
         // A restarted process has new ports.
         if (event.what === 'started' && this.#front.routed === name) void this.#front.reroute()
+        if (event.what === 'ended') this.#front.onSlotFree()
         this.#server.emit(event)
         this.#selector?.reconcile()
       }
@@ -324,8 +336,7 @@ export class Launcher {
       case 'listen':
         return { addr: await this.#listen(request) }
       case 'unlisten':
-        this.#front.unlisten(requireString(request, 'name'))
-        this.#saved.forgetListener(requireString(request, 'name'))
+        await this.#front.addresses.remove(requireString(request, 'name'))
         return {}
       case 'spawn':
         await this.#startApp(parseSlot(slot), parseSpawnOrder(request['run']), restart === true)
@@ -388,21 +399,23 @@ export class Launcher {
     const how = servingOf(request['how'])
     const waitMs = waitOf(request['waitMs'])
     const name = requireString(request, 'name')
-    const bound = await this.#front.listen(name, address, { how, backlog, waitMs })
-    this.#saved.listens(name, { name, addr: address, how, backlog, waitMs })
-    return bound
+    return await this.#front.addresses.request({ name, addr: address, how, backlog, waitMs })
   }
 
   async #startApp(name: 'a' | 'b', order: SpawnOrder, restart: boolean): Promise<void> {
     this.#fallback.disable()
     await this.#spawn(name, order, restart)
-    if (!restart) this.#saved.saveTrial(order, this.#slots[name].ending)
+    if (!restart) this.#saved.saveTrial(this.#appIn(name, order))
     this.#saveApp(name)
   }
 
   #saveApp(name: 'a' | 'b'): void {
-    const { restartOrder, ending } = this.#slots[name]
-    if (restartOrder !== null) this.#saved.save(restartOrder, ending)
+    const { restartOrder } = this.#slots[name]
+    if (restartOrder !== null) this.#saved.save(this.#appIn(name, restartOrder))
+  }
+
+  #appIn(name: 'a' | 'b', order: SpawnOrder): SavedApp {
+    return { order, listens: this.#front.addresses.of(name), ending: this.#slots[name].ending }
   }
 
   /** Applies to the processes that start from now on, and to the one in `slot`, if that is given. */
@@ -440,6 +453,7 @@ export class Launcher {
       throw new OtaError('HELD', `slot ${name} is in use by release ${view?.release}`)
     }
     slot.ending = this.#ending
+    this.#front.addresses.assign(name, order)
     this.#processes.onSpawn(name, order)
     if (order.processes?.length) this.#output?.expectProcesses()
     const { terms } = this.#server
@@ -457,7 +471,7 @@ export class Launcher {
   #renew(name: 'a' | 'b', order: SpawnOrder): void {
     checkSpawn(this.#config, order)
     if (!this.#slots[name].renew(order)) throw new OtaError('HELD', `nothing runs in slot ${name}`)
-    this.#saved.saveTrial(order, this.#slots[name].ending)
+    this.#saved.saveTrial(this.#appIn(name, order))
   }
 
   /** Rolls back at once if the process has already exited. */
@@ -481,7 +495,7 @@ export class Launcher {
         b: { ...b.requests, ...this.#processes.outputOf('b') }
       },
       armed: this.#armed,
-      listens: this.#front.addresses,
+      listens: this.#front.addresses.bound,
       traffic: { a: a.traffic, b: b.traffic },
       refused: this.#front.refused,
       ...features,

@@ -1,8 +1,10 @@
-import { spawn } from 'node:child_process'
+import { spawn, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { getSystemErrorName } from 'node:util'
 import { OtaError } from '../../core/base/errors.ts'
+import { noop } from '../../core/base/noop.ts'
 import { runningNode } from './running-node.ts'
 import { addressOf, bindRaw, canBind, isRaw, rawOf, type RawSocket } from './raw-socket.ts'
 
@@ -17,77 +19,87 @@ interface Listener {
   readonly isInherited: boolean
 }
 
+interface BindOptions {
+  readonly backlog?: number | undefined
+  /** Frees the port. It is called as late as possible, since clients are refused from then on. */
+  readonly beforeBind?: (() => Promise<void>) | undefined
+}
+
 /**
  * Holds listening sockets without accepting on them. Any process with a copy can serve, and
  * connections queue while none does.
  */
 export class ListeningSockets {
+  /** By key. */
   readonly #listeners = new Map<string, Listener>()
+  /** By name. */
   readonly #inherited: ReadonlyMap<string, Listener>
 
   /** Adopts sockets passed by the service manager. */
   constructor(env: NodeJS.ProcessEnv = process.env) {
     this.#inherited = inherited(env)
+    for (const listener of this.#inherited.values()) this.#listeners.set(listener.address, listener)
     // Child processes must not claim them.
     for (const key of ['LISTEN_FDS', 'LISTEN_FDNAMES', 'LISTEN_PID']) delete env[key]
   }
 
-  /** Whether the service manager passed a socket with this name. */
-  isInherited(name: string): boolean {
-    return this.#inherited.has(name)
-  }
-
-  /** The file descriptor of the socket `name`, if it is open. */
-  descriptor(name: string): number | undefined {
-    return this.#listeners.get(name)?.socket.fd
-  }
-
-  /** The handle of the socket `name`, if it is open. */
-  raw(name: string): RawSocket | undefined {
-    return this.#listeners.get(name)?.socket
+  get keys(): readonly string[] {
+    return [...this.#listeners.keys()]
   }
 
   /**
-   * Listens under `name` and returns the bound address. Idempotent; a new address replaces the old
-   * one. Rejects with the system error, or `UNSUPPORTED` if this Node cannot bind without
-   * accepting.
+   * Identifies the socket of a `listen` entry by its address, so that versions share it whatever they
+   * call it. A socket from the service manager replaces the address of the entry with its name.
    */
-  async listen(name: string, address: string, backlog = defaultBacklog): Promise<string> {
-    const current = this.#listeners.get(name)
-    if (current !== undefined && (current.isInherited || sameAddress(current.address, address))) {
-      return current.address
-    }
-    const passed = this.#inherited.get(name)
-    const found = passed ?? { ...(await bindAndListen(address, backlog)), isInherited: false }
-    this.#listeners.set(name, found)
-    // Close the old socket only once the new one is open.
-    current?.socket.close()
+  keyOf(name: string, address: string): string {
+    const own = splitAddress(address).port === 0 ? `${name} ${address}` : address
+    return this.#inherited.get(name)?.address ?? own
+  }
+
+  /** The bound address of a socket, if it is open. */
+  address(key: string): string | undefined {
+    return this.#listeners.get(key)?.address
+  }
+
+  /** The handle of a socket, if it is open. */
+  raw(key: string): RawSocket | undefined {
+    return this.#listeners.get(key)?.socket
+  }
+
+  /** Whether one of these sockets has the port of `address`, and can be closed. */
+  holdsPortOf(address: string): boolean {
+    const { port } = splitAddress(address)
+    return [...this.#listeners.values()].some(
+      (one) => !one.isInherited && splitAddress(one.address).port === port
+    )
+  }
+
+  /**
+   * Returns the bound address. Idempotent. Rejects with the system error, or `UNSUPPORTED` if this Node
+   * cannot bind without accepting.
+   */
+  async listen(key: string, address: string, options: BindOptions = {}): Promise<string> {
+    const found = this.#listeners.get(key) ?? (await bindAndListen(address, options))
+    this.#listeners.set(key, found)
     return found.address
   }
 
-  /** Keeps a duplicate of a socket created elsewhere in this process. */
-  async adopt(name: string, socket: RawSocket): Promise<void> {
-    const address = addressOf(socket)
-    if (address === null) throw new Error(`the socket of "${name}" has no address`)
-    this.#listeners.get(name)?.socket.close()
-    this.#listeners.set(name, { socket: await duplicate(socket), address, isInherited: false })
-  }
-
-  /** Duplicates the socket `name`, if it is open. */
-  async copy(name: string): Promise<RawSocket | undefined> {
-    const current = this.#listeners.get(name) ?? this.#inherited.get(name)
-    return current === undefined ? undefined : await duplicate(current.socket)
+  /** Duplicates a socket, if it is open. */
+  async copy(key: string): Promise<RawSocket | undefined> {
+    const socket = this.raw(key)
+    return socket && (await duplicate(socket))
   }
 
   /** Closes this copy of a socket, unless it is inherited. */
-  unlisten(name: string): void {
-    const current = this.#listeners.get(name)
-    this.#listeners.delete(name)
-    if (current?.isInherited === false) current.socket.close()
+  unlisten(key: string): void {
+    const current = this.#listeners.get(key)
+    if (current?.isInherited !== false) return
+    this.#listeners.delete(key)
+    current.socket.close()
   }
 
   close(): void {
-    for (const name of this.#listeners.keys()) this.unlisten(name)
+    for (const key of this.keys) this.unlisten(key)
   }
 }
 
@@ -95,14 +107,6 @@ export class ListeningSockets {
 export function splitAddress(address: string): { host: string; port: number } {
   const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? []
   return { host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) }
-}
-
-/** A requested port 0 matches any port. */
-export function sameAddress(current: string, requested: string): boolean {
-  return (
-    current === requested ||
-    (requested.endsWith(':0') && current.startsWith(requested.slice(0, -1)))
-  )
 }
 
 function inherited(env: NodeJS.ProcessEnv): ReadonlyMap<string, Listener> {
@@ -135,44 +139,48 @@ function wrapTcp(fd: number): RawSocket | null {
 
 async function bindAndListen(
   address: string,
-  backlog: number
-): Promise<{ socket: RawSocket; address: string }> {
+  { backlog = defaultBacklog, beforeBind }: BindOptions
+): Promise<Listener> {
   if (!canBind()) {
-    throw new OtaError('UNSUPPORTED', 'this Node cannot pass sockets: the app needs proxy mode', {
-      hint: 'set [app] handover = "proxy", or run another version of Node'
+    throw new OtaError('UNSUPPORTED', 'this Node cannot share a listening socket', {
+      hint: 'run another version of Node'
     })
   }
   const { host, port } = splitAddress(address)
-  const socket = bindRaw(await resolveHost(host), port)
-  if (typeof socket === 'number') throw systemError(-socket, address)
-  const actual = addressOf(socket)
-  // libuv reports EADDRINUSE only on listen; until then the socket just has no address.
-  const errno = actual === null ? inUse : await listenInHelper(socket, backlog)
-  if (errno === 0 && actual !== null) return { socket, address: actual }
-  socket.close()
-  throw systemError(errno, address)
+  const ip = await resolveHost(host)
+  // A helper calls `listen`, so that this process never accepts.
+  const child = startHelper('listen', String(backlog))
+  const exited = once(child, 'exit')
+  try {
+    await Promise.race([once(child, 'message'), exited])
+    await beforeBind?.()
+    const socket = bindRaw(ip, port)
+    if (typeof socket === 'number') throw systemError(-socket, address)
+    const actual = addressOf(socket)
+    // libuv reports EADDRINUSE only on listen; until then the socket just has no address.
+    // Node's types omit raw handles.
+    if (actual !== null) child.send('listen', socket as never, { keepOpen: true }, noop)
+    const errno = actual === null ? inUse : Number((await exited)[0] ?? inUse)
+    if (errno === 0 && actual !== null) return { socket, address: actual, isInherited: false }
+    socket.close()
+    throw systemError(errno, address)
+  } finally {
+    child.kill('SIGKILL')
+  }
 }
 
 const inUse = process.platform === 'darwin' ? 48 : 98
 
-/** Calls `listen` in a helper process, so that this one never accepts. Returns the errno or 0. */
-async function listenInHelper(socket: RawSocket, backlog: number): Promise<number> {
-  const child = spawn(runningNode(), [helper, 'listen', String(backlog)], {
-    stdio: ['ignore', 'ignore', 'ignore', socket.fd],
+function startHelper(...args: readonly string[]): ChildProcess {
+  return spawn(runningNode(), [helper, ...args], {
+    stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     env: {}
-  })
-  return await new Promise((resolve, reject) => {
-    child.once('error', reject)
-    child.once('exit', (code) => resolve(code ?? inUse))
   })
 }
 
 /** Node can duplicate a descriptor only by sending it to another process and back. */
 async function duplicate(socket: RawSocket): Promise<RawSocket> {
-  const child = spawn(runningNode(), [helper, 'copy'], {
-    stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
-    env: {}
-  })
+  const child = startHelper('copy')
   return await new Promise((resolve, reject) => {
     const failed = (): void => reject(new Error('cannot duplicate the socket'))
     child.once('error', failed)

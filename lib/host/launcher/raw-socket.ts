@@ -1,8 +1,7 @@
 import * as net from 'node:net'
 
 /**
- * Wraps two undocumented Node features: binding without accepting, and a socket's descriptor. A
- * test fails if Node drops them.
+ * Wraps an undocumented Node feature: binding without accepting. A test fails if Node drops it.
  */
 
 /** Node's internal socket handle. */
@@ -44,12 +43,6 @@ export function addressOf(socket: RawSocket): string | null {
   const { address = '', port = 0 } = into
   if (port === 0) return null
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`
-}
-
-/** The raw socket a server listens on; null when it does not listen, or Node hides it. */
-export function rawOfServer(server: net.Server): RawSocket | null {
-  const handle: unknown = Object.entries(server).find(([key]) => key === '_handle')?.[1]
-  return isRaw(handle) ? handle : null
 }
 
 export function isRaw(value: unknown): value is RawSocket {

@@ -43,12 +43,14 @@ export interface UpstreamAddress {
 }
 
 export interface LinkOptions {
-  /** Of the listen entry. */
-  readonly name: string
+  /** The active process's name for the address that the client has connected to; null if it has none. */
+  readonly name: (client: Socket) => string | null
+  /** Whether the proxy still accepts connections on that address. */
+  readonly isListening: () => boolean
   /** The active process; null means wait. */
   readonly target: (client: Socket) => RelayTarget | null
   /** The target's address; null if it is not reachable yet. */
-  readonly address: (target: RelayTarget) => UpstreamAddress | null
+  readonly address: (target: RelayTarget, name: string) => UpstreamAddress | null
   /** Timeout for connecting to a target. */
   readonly findMs: number
   readonly refused: () => void
@@ -61,6 +63,8 @@ const retryMs = 20
 const firstMs = 5_000
 /** Bytes within this time mean that an answer is still flowing. */
 const flowingMs = 20
+/** No app times out a parked connection, so TCP keep-alive finds the clients that have gone. */
+const keepAliveMs = 60_000
 
 /**
  * Relays one client connection to the app. If connecting to the app fails before any byte has
@@ -84,6 +88,8 @@ export class RelayConnection {
   #requests = 0
   #isConnecting = false
   #isClosing = false
+  /** It has left its process, and gets another with its next request. */
+  #isParked = false
   /** `asked`: it is to move to another process. `told`: its HTTP/2 client has got a GOAWAY. */
   #leaving: 'asked' | 'told' | null = null
   #hasSentSinceAsked = false
@@ -105,7 +111,8 @@ export class RelayConnection {
     client.on('end', () => {
       this.flush()
       this.#observer?.clientEnded(performance.now())
-      this.#upstream?.end()
+      if (this.#isParked) this.#finish()
+      else this.#upstream?.end()
     })
     this.#attempt()
   }
@@ -140,11 +147,12 @@ export class RelayConnection {
 
   /**
    * Sends the client's next requests to the active process, and lets the open ones finish here. HTTP/1
-   * moves at its next request. An HTTP/2 client is told to open another connection.
+   * moves between two requests. An HTTP/2 client is told to open another connection.
    */
   askToLeave(): void {
     this.#leaving ??= 'asked'
     this.#sendGoAway()
+    this.moveBetweenRequests()
   }
 
   /** Its process is the active one again. A GOAWAY cannot be taken back. */
@@ -200,7 +208,8 @@ export class RelayConnection {
   get #hasSuccessor(): boolean {
     const { target, address } = this.#options
     const now = target(this.#client)
-    return now !== null && now !== this.#target && address(now) !== null
+    const name = this.#options.name(this.#client)
+    return now !== null && now !== this.#target && name !== null && address(now, name) !== null
   }
 
   get #canMove(): boolean {
@@ -208,26 +217,31 @@ export class RelayConnection {
   }
 
   /**
-   * Moves an HTTP/1 connection to the active process if it is between two requests. A close could
-   * cross the client's next request. Returns whether it moves.
+   * Parks an HTTP/1 connection if it is between two requests, since a close could cross the client's
+   * next request. That request goes to the process that is then active. Returns whether it moves.
    */
   moveBetweenRequests(): boolean {
     this.flush()
-    if (this.#observer?.isBetweenRequests !== true || !this.#hasSuccessor) return false
+    if (this.#observer?.isBetweenRequests !== true) return false
+    if (!this.#options.isListening() && !this.#hasSuccessor) return false
     if (this.#client.readableEnded || this.#client.writableNeedDrain) return false
     this.#observer.stop()
-    this.#observer = null
+    this.#target?.links.delete(this)
+    this.#upstream?.destroy()
+    this.#observer = this.#target = this.#upstream = null
     this.#bytesUp = this.#bytesDown = 0
     this.#requestOpen = this.#isClosing = false
-    this.#deadline = performance.now() + this.#options.findMs
-    this.#detach()
+    this.#isParked = true
+    this.#client.setKeepAlive(true, keepAliveMs).unref()
     return true
   }
 
-  /** The close of the upstream socket starts a new attempt. */
-  #detach(): void {
-    this.#client.pause()
-    this.#upstream?.destroy()
+  #unpark(chunk: Chunk): void {
+    this.#isParked = false
+    this.#carried = keptFrom(chunk, 0)
+    this.#deadline = performance.now() + this.#options.findMs
+    this.#client.pause().ref()
+    this.#attempt()
   }
 
   /**
@@ -237,7 +251,9 @@ export class RelayConnection {
   cut(): void {
     this.flush()
     if (this.#isConnecting || (this.#target !== null && this.#isUnused && this.#canMove)) {
-      this.#detach()
+      // The close of the upstream socket starts a new attempt.
+      this.#client.pause()
+      this.#upstream?.destroy()
       return
     }
     const isRecent = performance.now() - this.#lastMs < flowingMs && this.#bytesDown > 0
@@ -289,8 +305,10 @@ export class RelayConnection {
   #attempt(): void {
     if (this.#finished) return
     const target = this.#options.target(this.#client)
-    const address = target === null ? null : this.#options.address(target)
-    if (target === null || address === null) {
+    const name = this.#options.name(this.#client)
+    if (target !== null && name === null) return this.#finish()
+    const address = target === null || name === null ? null : this.#options.address(target, name)
+    if (target === null || name === null || address === null) {
       if (target === null) this.#options.stalled()
       this.#retry()
       return
@@ -314,7 +332,7 @@ export class RelayConnection {
     upstream.on('close', fail)
     upstream.once('connect', () => {
       if (proxyProtocol !== undefined) this.#sendHeader(proxyProtocol, upstream)
-      this.#join(target, upstream)
+      this.#join(target, upstream, name)
     })
   }
 
@@ -327,7 +345,7 @@ export class RelayConnection {
     else upstream.write(header)
   }
 
-  #join(target: RelayTarget, upstream: Socket): void {
+  #join(target: RelayTarget, upstream: Socket, name: string): void {
     if (this.#finished) {
       upstream.destroy()
       return
@@ -335,7 +353,7 @@ export class RelayConnection {
     this.#isConnecting = false
     target.counts.connections++
     target.served = true
-    const observer = new ConnectionObserver(target.meter, this.#options.name)
+    const observer = new ConnectionObserver(target.meter, name)
     this.#observer = observer
     this.#lastMs = performance.now()
     upstream.on('end', () => {
@@ -371,12 +389,11 @@ export class RelayConnection {
   }
 
   #forwardClient(chunk: Chunk): void {
+    if (this.#finished) return
+    if (this.#leaving === 'asked') this.moveBetweenRequests()
+    if (this.#isParked) return this.#unpark(chunk)
     const upstream = this.#upstream
-    if (this.#finished || upstream === null) return
-    if (this.#leaving === 'asked' && this.moveBetweenRequests()) {
-      this.#carried = keptFrom(chunk, 0)
-      return
-    }
+    if (upstream === null) return
     this.#hasSentSinceAsked = this.#leaving !== null
     const activity = this.#activity
     const isNewRequest = activity === 'idle' || activity === 'answered'

@@ -24,9 +24,10 @@ interface Round {
 }
 
 /**
- * Closes idle connections after `lingerMs`, busy ones between two requests once they keep new clients
- * waiting or the deadline is near, and the rest at the deadline. Where only the app can send
- * HTTP/2's GOAWAY, the app gets its stop signal before the connection is closed.
+ * Moves the connections that can move. Of the others, it closes idle ones after `lingerMs`, busy ones
+ * between two requests once they keep new clients waiting or the deadline is near, and the rest at the
+ * deadline. Where only the app can send HTTP/2's GOAWAY, the app gets its stop signal before the
+ * connection is closed.
  */
 export class RelayDrain {
   readonly #target: RelayTarget
@@ -51,7 +52,7 @@ export class RelayDrain {
       const round = this.#round(stalledSinceMs())
       for (const link of links) {
         link.askToLeave()
-        if (!this.#isLeftToApp(link, round)) this.#closeIfDue(link, round)
+        if (links.has(link) && !this.#isLeftToApp(link, round)) this.#closeIfDue(link, round)
       }
       if (this.#isSignalDue(round)) {
         await this.#stop?.signal(Math.max(0, round.leftMs))
@@ -84,7 +85,6 @@ export class RelayDrain {
   }
 
   #closeIfDue(link: RelayConnection, round: Round): void {
-    if (this.#isBusy(link) && round.isUrgent && link.moveBetweenRequests()) return
     if (this.#isDue(link, round)) link.cut()
     else if (this.#isBusy(link) && round.overdueMs >= gapSearchMs) link.cutAtNextRequest()
   }

@@ -1,7 +1,13 @@
 import { createServer, type Server, type Socket } from 'node:net'
-import { RelayConnection, type RelayTarget, type UpstreamAddress } from './relay-connection.ts'
-import { rawOfServer, type RawSocket } from './raw-socket.ts'
-import { splitAddress } from './listening-sockets.ts'
+import {
+  RelayConnection,
+  type LinkOptions,
+  type RelayTarget,
+  type UpstreamAddress
+} from './relay-connection.ts'
+import type { RawSocket } from './raw-socket.ts'
+import { listenName, type ListenNames } from './listen-names.ts'
+import { defaultBacklog } from './listening-sockets.ts'
 import type { DrainTimeouts, EarlyStop } from './drain-timeouts.ts'
 import { RelayDrain } from './relay-drain.ts'
 
@@ -19,57 +25,46 @@ export class Relay {
   /** When the first client began to wait because no process serves. */
   #stalledSinceMs: number | null = null
   refused = 0
+  /** Those of the active process. Without them, the key of a socket is its name. */
+  names: ListenNames | undefined
 
   /** `target` returns the process for a client, or null while it must wait. */
   constructor(target: (client: Socket) => RelayTarget | null) {
     this.#target = target
   }
 
-  /** The socket of `name`; null if it is not open here. */
-  socket(name: string): RawSocket | null {
-    const server = this.#servers.get(name)
-    return server === undefined ? null : rawOfServer(server)
+  isOpen(key: string): boolean {
+    return this.#servers.has(key)
   }
 
-  /**
-   * Accepts for `name` on `host:port` or on a bound socket, and returns the actual address. A
-   * previous listener of that name closes once the new one is open. Rejects with the system error
-   * if the address is in use.
-   */
-  async open(name: string, endpoint: string | RawSocket, backlog: number): Promise<string> {
-    const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (client) => {
-      const refused = (): void => void this.refused++
-      const findUpstream = (target: RelayTarget): UpstreamAddress | null =>
-        this.#upstreamFor(name, target)
-      const stalled = (): void => void (this.#stalledSinceMs ??= performance.now())
-      new RelayConnection(client, {
-        name,
-        target: this.#target,
-        address: findUpstream,
-        findMs,
-        refused,
-        stalled
-      }).isIdle(0, false)
-    })
+  /** Accepts connections on a bound socket, which it closes in the end. */
+  async open(key: string, socket: RawSocket, backlog = defaultBacklog): Promise<void> {
+    const options: LinkOptions = {
+      name: (client) => listenName(this.names, key, client),
+      isListening: () => this.isOpen(key),
+      target: this.#target,
+      address: (target, name) => this.#upstreamFor(key, name, target),
+      findMs,
+      refused: () => void this.refused++,
+      stalled: () => void (this.#stalledSinceMs ??= performance.now())
+    }
+    const server = createServer(
+      { allowHalfOpen: true, pauseOnConnect: true },
+      (client) => new RelayConnection(client, options)
+    )
     await new Promise<void>((resolve, reject) => {
-      server.once('error', reject)
-      if (typeof endpoint === 'string')
-        server.listen({ ...splitAddress(endpoint), backlog }, resolve)
-      else server.listen(endpoint, resolve)
+      server.once('error', reject).listen(socket, backlog, resolve)
     })
     const bound = server.address()
     const { address = '', port } = typeof bound === 'object' && bound !== null ? bound : { port: 0 }
-    this.#public.set(name, { host: loopbackOf(address), port })
-    this.#servers.get(name)?.close()
-    this.#servers.set(name, server)
-    const host = typeof endpoint === 'string' ? endpoint.slice(0, endpoint.lastIndexOf(':')) : ''
-    return `${host}:${port}`
+    this.#public.set(key, { host: loopbackOf(address), port })
+    this.#servers.set(key, server)
   }
 
-  /** Stops accepting for `name`; existing connections stay open. */
-  close(name: string): void {
-    this.#servers.get(name)?.close()
-    this.#servers.delete(name)
+  /** Stops accepting on a socket; existing connections stay open. */
+  close(key: string): void {
+    this.#servers.get(key)?.close()
+    this.#servers.delete(key)
   }
 
   /** To be called when a process serves again. */
@@ -83,13 +78,13 @@ export class Relay {
   }
 
   /** The process's private port, or else the public address once the relay has left it. */
-  #upstreamFor(name: string, target: RelayTarget): UpstreamAddress | null {
+  #upstreamFor(key: string, name: string, target: RelayTarget): UpstreamAddress | null {
     const { host = '127.0.0.1', ports, proxyProtocol = {} } = target
     const port = ports[name]
     const version = Object.hasOwn(proxyProtocol, name) ? proxyProtocol[name] : undefined
     if (port !== undefined)
       return target.blocked?.has(port) === true ? null : { host, port, proxyProtocol: version }
-    return this.#servers.has(name) ? null : (this.#public.get(name) ?? null)
+    return this.#servers.has(key) ? null : (this.#public.get(key) ?? null)
   }
 }
 

@@ -4,10 +4,7 @@ import { SerialQueue } from '../../core/base/queue.ts'
 import { withFile } from '../system/files.ts'
 import { isSystemError } from '../system/system-errors.ts'
 import { decodeAppFile, encodeAppFile, type SavedApp } from './app-file.ts'
-import type { Request } from './requests.ts'
 import { readPointer } from './self-update/home-files.ts'
-import type { ShutdownOptions } from './slot.ts'
-import type { SpawnOrder } from './types.ts'
 
 /** Records how the app was started, so that the next launcher can start it without a daemon. */
 export class SavedApps {
@@ -15,7 +12,6 @@ export class SavedApps {
   /** Two copies, because `run/` is in no backup and may be lost at a reboot. */
   readonly #committed: readonly string[]
   readonly #trial: string
-  readonly #listens = new Map<string, Request>()
   /** By path; null for a file that was removed. */
   readonly #written = new Map<string, string | null>()
   readonly #queue = new SerialQueue()
@@ -41,25 +37,18 @@ export class SavedApps {
     return null
   }
 
-  listens(name: string, request: Request): void {
-    this.#listens.set(name, request)
-  }
-
-  forgetListener(name: string): void {
-    this.#listens.delete(name)
-  }
-
   /** Saves a committed app in the background. */
-  save(order: SpawnOrder, ending: ShutdownOptions): void {
-    const text = this.#encode(order, ending)
+  save(app: SavedApp): void {
+    const { order } = app
+    const text = encode(app)
     for (const path of this.#committed) this.#write(path, text)
     if ((this.#trialRelease ?? order.release) === order.release) this.#write(this.#trial, null)
   }
 
   /** Saves an app that the pointer may name before it is committed. */
-  saveTrial(order: SpawnOrder, ending: ShutdownOptions): void {
-    this.#trialRelease = order.release
-    this.#write(this.#trial, this.#encode(order, ending))
+  saveTrial(app: SavedApp): void {
+    this.#trialRelease = app.order.release
+    this.#write(this.#trial, encode(app))
   }
 
   /** Forgets an installed release that was stopped on purpose; only a daemon restarts it. */
@@ -75,12 +64,6 @@ export class SavedApps {
     await this.#queue.idle()
   }
 
-  #encode(order: SpawnOrder, ending: ShutdownOptions): string {
-    // A process first started in `wait` mode must restart live.
-    const run = { ...order, ...(order.pass && { pass: { ...order.pass, mode: 'live' as const } }) }
-    return encodeAppFile({ order: run, listens: [...this.#listens.values()], ending })
-  }
-
   #write(path: string, text: string | null): void {
     if (this.#written.get(path) === text) return
     this.#written.set(path, text)
@@ -91,6 +74,12 @@ export class SavedApps {
       this.#written.delete(path)
     })
   }
+}
+
+function encode({ order, ...rest }: SavedApp): string {
+  // A process first started in `wait` mode must restart live.
+  const run = { ...order, ...(order.pass && { pass: { ...order.pass, mode: 'live' as const } }) }
+  return encodeAppFile({ ...rest, order: run })
 }
 
 async function replace(path: string, text: string): Promise<void> {

@@ -105,6 +105,8 @@ export class AppSlot {
   #exitWaiters: (() => void)[] = []
   /** The process whose kill needs no further report. Several requests can be stopping it at once. */
   #skipsKillReport: Started | null = null
+  /** The process that is being stopped because its public addresses cannot be opened. */
+  #unreachable: Started | null = null
   /** Clean-up after the previous process. */
   #cleanup: Promise<unknown> = Promise.resolve()
 
@@ -256,6 +258,13 @@ export class AppSlot {
     if (this.#order !== order) return
     this.#clear()
     this.#options.emit({ slot: this.#options.name, what: 'ended', lost })
+  }
+
+  /** Stops a process whose public addresses cannot be opened, and reports that as a failed start. */
+  failListening(): void {
+    if (this.#status !== 'up' || this.#unreachable === this.#leader) return
+    this.#unreachable = this.#leader
+    void this.#stop(this.#leader, this.#order, this.ending.graceMs)
   }
 
   /** Leaves the process running when the launcher exits. */
@@ -428,7 +437,7 @@ export class AppSlot {
     // Stopped or replaced in the meantime.
     if (this.#order !== order || this.#status !== 'down') return
     if (cause === 'retry') return await this.#respawn()
-    if (cause === 'taken') return this.#failed(null, 'EADDRINUSE')
+    if (cause === 'taken' || this.#unreachable === started) return this.#failed(null, 'EADDRINUSE')
     this.#exits = (isClean ? recentExits : recordExit)(this.#exits, performance.now())
     const restarting = this.#restart
     if (restarting) this.#scheduleRestart()

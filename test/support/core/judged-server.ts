@@ -58,7 +58,7 @@ export class Server {
       split: false,
       maxPauseMs: null
     } as const
-    this.sim.dispatch({ tag: 'apply-settings', plan, isMemoryLow: false })
+    this.sim.dispatch({ tag: 'apply-settings', plan, mustStopFirst: false })
     return this
   }
 

@@ -4,6 +4,7 @@ import type { TestContext } from 'brittle'
 import { HoldProxy, type HoldBounds } from '../../../lib/host/launcher/hold/proxy.ts'
 import { RouteMemory } from '../../../lib/host/launcher/measure/route-memory.ts'
 import { SlotMeter } from '../../../lib/host/launcher/measure/slot-meter.ts'
+import { addressOf, bindRaw, type RawSocket } from '../../../lib/host/launcher/raw-socket.ts'
 import type { RelayTarget } from '../../../lib/host/launcher/relay-connection.ts'
 import { Relay } from '../../../lib/host/launcher/relay.ts'
 import { listenOnFreePort } from '../ports.ts'
@@ -73,13 +74,14 @@ export async function relayFor(t: TestContext, app: Server): Promise<Relayed> {
     waiters.shift()?.()
     return routed
   })
-  const address = await relay.open('tcp', '127.0.0.1:0', 16)
+  const socket = bindRaw('127.0.0.1', 0) as RawSocket
+  await relay.open('tcp', socket)
   t.teardown(() => relay.close('tcp'))
   return {
     relay,
     target,
     meter,
-    port: Number(address.split(':')[1]),
+    port: Number(addressOf(socket)?.split(':')[1]),
     route: (to) => void (routed = to),
     connecting: async () => await new Promise((resolve) => waiters.push(resolve))
   }

@@ -24,9 +24,9 @@ export function newSlot(step: StepBuilder, op: Op): SlotName {
 
 /**
  * Starts the new version alongside the old one, or after the old one releases its lock.
- * With `isMemoryLow` (too little memory for both), the old process always exits first.
+ * With `mustStopFirst` (both need the same memory or port), the old process always exits first.
  */
-export function beginHandover(step: StepBuilder, requested: Op, isMemoryLow: boolean): boolean {
+export function beginHandover(step: StepBuilder, requested: Op, mustStopFirst: boolean): boolean {
   const { slots, live, held } = step.state
   if (requested.gen === null || (held && !isSettingsHandover(requested))) return false
   if (canUpdateInPlace(step, requested)) {
@@ -37,7 +37,7 @@ export function beginHandover(step: StepBuilder, requested: Op, isMemoryLow: boo
     return true
   }
   const op: Op =
-    isMemoryLow && requested.from !== null ? { ...requested, handover: 'exclusive' } : requested
+    mustStopFirst && requested.from !== null ? { ...requested, handover: 'exclusive' } : requested
   const status = op.from === null ? null : (slots[live]?.status ?? 'down')
   const baselineBad =
     (status === 'bad' || status === 'down') && !mayHaveBrokenOld(step.state, op.release)
@@ -53,7 +53,7 @@ export function beginHandover(step: StepBuilder, requested: Op, isMemoryLow: boo
     step.route(null)
     step.slot(live, null)
     onOldQuiesced(step)
-  } else if (isMemoryLow || !bothUseControlStream(op)) {
+  } else if (mustStopFirst || !bothUseControlStream(op)) {
     beginServiceGap(step)
     step.end(live, true)
   } else if (op.transition) releaseOldProcess(step)

@@ -40,7 +40,7 @@ export function mayApplySettings(state: CutoverState, nowMs: number): boolean {
  */
 export function applySettings(
   step: StepBuilder,
-  { plan, isMemoryLow }: Extract<Event, { tag: 'apply-settings' }>
+  { plan, mustStopFirst }: Extract<Event, { tag: 'apply-settings' }>
 ): boolean {
   const { pointer, level, live, lastOp } = step.state
   if (pointer === null || !mayApplySettings(step.state, step.nowMs)) return false
@@ -49,7 +49,7 @@ export function applySettings(
   step.drop('superseded', 'superseded')
   const from = { release: pointer.release, gen: pointer.gen }
   const own = { op: lastOp + 1, from, fromLevel: level, slot: otherSlot(live) }
-  return beginHandover(step, { ...opDefaults, ...plan, ...from, ...own }, isMemoryLow)
+  return beginHandover(step, { ...opDefaults, ...plan, ...from, ...own }, mustStopFirst)
 }
 
 /** Whether a first install has failed, or the installed release is in a crash loop. */

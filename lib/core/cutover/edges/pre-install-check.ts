@@ -81,7 +81,7 @@ function withoutPreferredChecks(step: StepBuilder, op: Op): Op {
 function proceedToHandover(
   step: StepBuilder,
   op: Op,
-  { isMemoryLow = false, needsReleaseCommand = false }: Extract<Event, { tag: 'confirmed' }>
+  { mustStopFirst = false, needsReleaseCommand = false }: Extract<Event, { tag: 'confirmed' }>
 ): boolean {
   const { release, gen, restarts } = op
   const { migration, failedAttempt } = step.state
@@ -90,7 +90,7 @@ function proceedToHandover(
   // In a retry during an outage, the command would only fail.
   const isDone = known?.isDone === true && failedAttempt?.release === release && !isServing
   if (!needsReleaseCommand || isDone || !restarts || gen === null || isRestartOp(op)) {
-    return beginHandover(step, op, isMemoryLow)
+    return beginHandover(step, op, mustStopFirst)
   }
   if (isServing) step.set({ migration: known ?? { release, isDone: false } })
   step.command({ tag: 'release-command', op: op.op, release, gen })

@@ -7,7 +7,8 @@ import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { StateBefore } from '../../../core/records/ota-json/state-compatibility.ts'
 import { encodePointer, type Pair, type Pointer } from '../../../core/records/current-pointer.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
-import { oldLauncherWarning } from '../../launcher/launcher-age.ts'
+import { haveSameAddresses } from '../spec/addresses.ts'
+import { oldLauncherWarning, type LauncherAge } from '../../launcher/launcher-age.ts'
 import { checkStart } from '../spec/check-start.ts'
 import { withFastTimers } from '../spec/fast-timers.ts'
 import { InstalledTrees } from '../trees/installed-trees.ts'
@@ -73,8 +74,8 @@ export interface FileExecutorOptions {
   readonly release: (name: string) => ReleaseFacts | null
   /** Replaces the plain runs of the hooks, since `hooks.before` may have agreed already. */
   readonly hooks?: () => Pick<OperatorHooks, 'beforeFlip' | 'afterTrial'>
-  /** Whether the launcher is too old to start anything new; false by default. */
-  readonly isLauncherUnfit?: () => boolean
+  /** `current` by default. */
+  readonly launcherAge?: () => LauncherAge
   /** The fault, if the release needs `persist/` and its disk is missing. */
   readonly findMissingDisk?: (release: string) => Promise<string | null>
   /** Receives failure messages; the journal keeps only the reason code. */
@@ -91,6 +92,10 @@ export interface FileExecutorOptions {
 export function isRollbackPlan(policy: Policy | undefined): boolean {
   const rules = policy && planRules(policy)
   return rules?.skipsPreInstallChecks === true && !rules.provesFirstNode
+}
+
+function oldLauncherError(): OtaError {
+  return new OtaError('HELD', oldLauncherWarning, { facts: { kind: 'old-launcher' } })
 }
 
 /** Executes the file system commands of a cutover and returns their result events. */
@@ -255,6 +260,7 @@ export class FileExecutor {
     const gen = from?.gen ?? ''
     const plan = planHandover({ spec, rules: ota.state, before, gen })
     await this.#checkSpec(spec)
+    if (from !== null) await this.#checkAddresses(from.release, spec)
     if (plan.transition && from !== null) {
       await this.#home.preflight({ bytes: 0, state: await this.#home.stateSize(from.gen) })
     }
@@ -299,8 +305,15 @@ export class FileExecutor {
     const [runner, app] = [this.#options.runners.of(spec), installationOf(this.#site, spec)]
     await runner.checkSpec?.(app)
     checkStart(app)
-    if (runner.program && this.#options.isLauncherUnfit?.() === true)
-      throw new OtaError('HELD', oldLauncherWarning, { facts: { kind: 'old-launcher' } })
+    if (runner.program && this.#options.launcherAge?.() === 'unfit') throw oldLauncherError()
+  }
+
+  /** An older launcher would report the new addresses without serving them. */
+  async #checkAddresses(from: string, spec: RunSpec): Promise<void> {
+    if (this.#options.launcherAge?.() !== 'older') return
+    const running = await this.#options.runners.lookUp(this.#site, from)
+    if (running?.spec.listen.length && !haveSameAddresses(running.spec, spec))
+      throw oldLauncherError()
   }
 
   async #collect(keep: readonly string[]): Promise<void> {

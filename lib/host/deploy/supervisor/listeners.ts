@@ -11,7 +11,7 @@ import { toLoopback } from './app-process.ts'
 export class Listeners {
   readonly #client: Pick<LauncherClient, 'request'>
   readonly #log: Log
-  /** Bound addresses by listen name, with port 0 resolved. */
+  /** The bound address of each entry, which differs for port 0 and for a socket from systemd. */
   readonly #addresses = new Map<string, string>()
   /** The listen names whose hidden client addresses have been logged. */
   readonly #hidingClients = new Set<string>()
@@ -22,9 +22,10 @@ export class Listeners {
     this.#log = log
   }
 
-  /** Records the launcher's existing listeners. */
-  adopt(listens: Readonly<Record<string, string>>): void {
-    for (const [name, address] of Object.entries(listens)) this.#addresses.set(name, address)
+  /** Records where the launcher listens for the version that it serves. */
+  adopt({ listen }: RunSpec, bound: Readonly<Record<string, string>>): void {
+    for (const { name, address } of listen)
+      this.#addresses.set(`${name}=${address}`, bound[name] ?? address)
   }
 
   /** Has the launcher listen as the release asks. Throws `LauncherRefusal`. */
@@ -39,7 +40,7 @@ export class Listeners {
       const request = { name, addr: address, how, waitMs: spec.maxPauseMs ?? 0 }
       const answer = await this.#client.request('listen', request)
       const bound = String(answer['addr'])
-      this.#addresses.set(name, bound)
+      this.#addresses.set(`${name}=${address}`, bound)
       this.#log('listening', { name, address: bound })
       const host = bound.slice(0, bound.lastIndexOf(':'))
       const text = how === 'relay' ? clientAddressWarning({ name, host, proxyProtocol }) : null
@@ -77,7 +78,7 @@ export class Listeners {
   ): Readonly<Record<string, string>> {
     const addresses = listen.map(({ name, address }) => {
       const port = ports[name]
-      const bound = passes ? (this.#addresses.get(name) ?? address) : address
+      const bound = passes ? (this.#addresses.get(`${name}=${address}`) ?? address) : address
       return [name, port === undefined ? toLoopback(bound) : `${host}:${port}`] as const
     })
     return Object.fromEntries(addresses)

@@ -6,6 +6,7 @@ import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { CutoverState, SlotName } from '../../../core/cutover/state.ts'
 import { otherSlot } from '../../../core/cutover/step-builder.ts'
 import { namedPortVariable } from '../../../core/records/ota-json/commands.ts'
+import type { PartFault } from '../../../core/records/node-faults.ts'
 import type { Argv } from '../../../core/records/ota-json/types.ts'
 import { noNetworkErrno } from '../../launcher/app-network.ts'
 import {
@@ -27,6 +28,7 @@ import { installationOf, type HomeContext } from '../spec/installation.ts'
 import { isRejection } from '../health/health-probe.ts'
 import { HealthMonitor } from '../health/health-monitor.ts'
 import { AppFailures } from './app-failures.ts'
+import { unmetLimits } from './applied-limits.ts'
 import { Activator } from './activator.ts'
 import { watchActivity } from './activity-monitor.ts'
 import { AppControl } from './control.ts'
@@ -88,6 +90,7 @@ export class ProcessExecutor {
   readonly #paramsUpdater: ParamsUpdater
   readonly #traffic: TrafficWatch
   readonly #running: Record<SlotName, AppProcess | null> = { a: null, b: null }
+  readonly #unmetLimits: Record<SlotName, readonly PartFault[]> = { a: [], b: [] }
   readonly listeners: Listeners
   readonly otherInstances: OtherInstances
   /** Talks with apps of level 2. */
@@ -111,13 +114,14 @@ export class ProcessExecutor {
 
   /** Adopts the processes that the launcher already runs. */
   async adopt(view: LauncherView): Promise<void> {
-    this.listeners.adopt(view.listens)
     for (const name of ['a', 'b'] as const) {
       const slot = view.slots[name]
       if (slot === null || slot.status === 'down') continue
       const spec = await this.#readSpec(slot.release)
+      if ((view.routed ?? name) === name) this.listeners.adopt(spec, view.listens)
       this.#track(name, slot, spec)
       this.#setShutdown(spec, name)
+      await this.#checkLimits(name)
     }
     if (view.routed !== null) this.#watchTraffic(view.routed)
   }
@@ -134,6 +138,20 @@ export class ProcessExecutor {
     const { lingerMs, drainMaxMs } = spec
     const graceMs = shutdownGraceOf(spec)
     this.#deps.client.notify('manners', { drain: { lingerMs, drainMaxMs }, graceMs, slot })
+  }
+
+  async #checkLimits(slot: SlotName): Promise<void> {
+    const { home, runners } = this.#deps
+    const spec = this.#running[slot]?.spec
+    if (spec === undefined) return
+    const isContainer = typeof runners.find(spec)?.program?.describeIsolation?.(spec) === 'string'
+    this.#unmetLimits[slot] = await unmetLimits(spec, { user: home.user, isContainer })
+  }
+
+  /** What the machine fails to give the process in a slot, or to measure of it. */
+  faultsOf(slot: SlotName): readonly PartFault[] {
+    const limits = this.#running[slot] === null ? [] : this.#unmetLimits[slot]
+    return [...this.otherInstances.faults, ...limits]
   }
 
   /** Only the proxy `bytes` can leave clients on a replaced version. */
@@ -366,6 +384,7 @@ export class ProcessExecutor {
       await this.listeners.open(spec)
       this.#setShutdown(spec)
       await this.#deps.client.request('spawn', { slot, run, restart })
+      await this.#checkLimits(slot)
       if (this.#running[slot]?.prober !== null) return
       // No `started` event: the process already ran, and an earlier daemon got the event.
       const { slots } = await this.#deps.client.view()

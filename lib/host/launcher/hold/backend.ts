@@ -1,4 +1,5 @@
 import { ActiveList, type Listed } from '../active-list.ts'
+import type { ListenNames } from '../listen-names.ts'
 import type { RequestMeter } from '../measure/request-meter.ts'
 import { batchTimeMs } from '../write-batch.ts'
 import { AppConnection } from './app-connection.ts'
@@ -19,6 +20,8 @@ export interface Upstream {
   /** Loopback by default. */
   readonly host?: string | undefined
   readonly ports: Readonly<Record<string, number>>
+  /** Without them, the key of a socket is its name. */
+  readonly names?: ListenNames | undefined
   readonly trustedProxies?: readonly string[] | undefined
 }
 

@@ -6,7 +6,7 @@ import { HoldProxy } from './proxy.ts'
 
 /**
  * Entry point of the proxy process for `proxy: hold`. It receives listening sockets from the
- * launcher and exits with it.
+ * launcher, whose messages it trusts, and exits with it.
  */
 const proxy = new HoldProxy()
 const reportMs = 200
@@ -23,6 +23,7 @@ process.on('message', (message: unknown, socket: unknown) => {
       break
     case 'close':
       proxy.close(String(name))
+      process.send?.({ drained: fields['id'], lost: 0 })
       break
     case 'hold':
       void hold(Number(fields['settleMs']), Number(fields['id']))
@@ -42,11 +43,11 @@ process.on('message', (message: unknown, socket: unknown) => {
         release: typeof release === 'string' ? release : undefined,
         host: typeof host === 'string' ? host : undefined,
         ports: portsOf(ports),
+        names: fields['names'] as Upstream['names'],
         trustedProxies: textsOf(trustedProxies)
       })
       break
     case 'split':
-      // Messages from the launcher are trusted.
       proxy.split(fields['split'] as Split<Upstream> | null)
       break
     case 'drain':

@@ -8,6 +8,7 @@ import { extname } from 'node:path'
 import type { RequestCounts } from '../../../core/records/measurement.ts'
 import { errnoOf } from '../../system/system-errors.ts'
 import { busyCloseMs, drainLeftMs } from '../drain-timeouts.ts'
+import { listenName, type ListenNames } from '../listen-names.ts'
 import { OutcomeBuffer, type OutcomeBatch } from '../measure/outcomes.ts'
 import { RequestMeter, type StreamTotals } from '../measure/request-meter.ts'
 import { pickSide, type Split } from '../split.ts'
@@ -48,7 +49,8 @@ export type TakenRequests = [
 
 /** A request that has not been sent to the app yet. */
 interface Entry {
-  readonly name: string
+  /** The key of the socket that accepted its connection. */
+  readonly key: string
   readonly request: Request
   readonly client: ClientConnection
   readonly sinceMs: number
@@ -79,6 +81,8 @@ export class HoldProxy {
   #queue: QueuedEntry[] = []
   #queuedBytes = 0
   #active: Backend | null = null
+  /** Those of the process that serves, or last served. */
+  #names: ListenNames | undefined
   /** When a drain last kept requests waiting. */
   #lastStallMs = 0
   #counts = { passed: 0, held: 0, lost: 0, turnedAway: 0 }
@@ -109,24 +113,24 @@ export class HoldProxy {
     return taken
   }
 
-  /** Creates the server for `name`; the caller makes it listen. */
-  serve(name: string): Server {
+  /** Creates the server for a socket; the caller makes it listen. */
+  serve(key: string): Server {
     const server = createServer({ pauseOnConnect: true, noDelay: true }, (socket) => {
       const client: ClientConnection = new ClientConnection(socket, (request) => {
         // Another listener has the address now: make the client reconnect.
-        if (!this.#servers.has(name)) request.keepAlive = false
-        this.#send({ name, request, client, sinceMs: batchTimeMs() })
+        if (!this.#servers.has(key)) request.keepAlive = false
+        this.#send({ key, request, client, sinceMs: batchTimeMs() })
       })
     })
-    this.close(name)
-    this.#servers.set(name, server)
+    this.close(key)
+    this.#servers.set(key, server)
     return server
   }
 
-  /** Stops accepting for `name`; existing connections stay open. */
-  close(name: string): void {
-    this.#servers.get(name)?.close()
-    this.#servers.delete(name)
+  /** Stops accepting on a socket; existing connections stay open. */
+  close(key: string): void {
+    this.#servers.get(key)?.close()
+    this.#servers.delete(key)
   }
 
   /** Starts queueing. Resolves when requests in flight finish, or after `settleMs`. */
@@ -142,6 +146,7 @@ export class HoldProxy {
   /** Sends waiting and new requests to this process. Requests in flight stay where they are. */
   flow(upstream: Upstream): void {
     this.#active = this.#backendOf(upstream)
+    this.#names = upstream.names
     const queue = this.#queue
     this.#queue = []
     this.#queuedBytes = 0
@@ -196,8 +201,9 @@ export class HoldProxy {
     if (entry.client.isClosed) return
     const split = this.#active === null ? null : this.#split
     const backend = split === null ? this.#active : pickSide(split, entry.request.origin)
-    const port = backend?.upstream.ports[entry.name]
-    const asset = assets?.find(backend?.upstream.release ?? '', entry.name, entry.request) ?? null
+    const name = listenName(this.#names, entry.key, entry.client.socket) ?? ''
+    const port = backend?.upstream.ports[name]
+    const asset = assets?.find(backend?.upstream.release ?? '', name, entry.request) ?? null
     if (asset !== null) {
       void sendAsset(asset, entry.request, entry.client).then(
         (isSent) => isSent || this.#send(entry, null)

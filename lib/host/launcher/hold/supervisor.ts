@@ -58,9 +58,9 @@ export class HoldSupervisor {
     else this.#sendSocket(name, socket)
   }
 
-  close(name: string): void {
-    if (!this.#sockets.delete(name)) return
-    this.#child?.send({ do: 'close', name })
+  /** Resolves once the proxy has closed its copy of the socket. */
+  async close(name: string): Promise<void> {
+    if (this.#sockets.delete(name)) await this.#request({ do: 'close', name })
   }
 
   /** Sets how long a request may be queued. */

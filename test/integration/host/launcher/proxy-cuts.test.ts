@@ -36,7 +36,8 @@ const pauses = {
 
 /** Resolves once a drain has closed a connection that became idle after all the others. */
 async function lingerPassed(t: TestContext, port: number, drain: () => void): Promise<void> {
-  const idle = new RawClient(t, port, get('/idle'))
+  // It is not HTTP, which would move instead.
+  const idle = new RawClient(t, port, '\0/idle')
   await idle.receives('done')
   drain()
   await idle.all()
@@ -45,7 +46,7 @@ async function lingerPassed(t: TestContext, port: number, drain: () => void): Pr
 for (const [name, [request, first, lost]] of Object.entries(pauses)) {
   test(`bytes: a pause in ${name} lasts until drainMax`, async (t) => {
     const app = net.createServer((socket) => {
-      socket.once('data', (bytes) => socket.write(String(bytes).includes('/idle') ? done : first))
+      socket.once('data', (bytes) => socket.write(String(bytes).includes('/idle') ? 'done' : first))
     })
     const { relay, port, target } = await relayFor(t, app)
     const client = new RawClient(t, port, request)

@@ -1,5 +1,4 @@
 /** Requests that succeed without a proxy also succeed through one. */
-import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
 import * as net from 'node:net'
 import { text as readText } from 'node:stream/consumers'
@@ -187,9 +186,8 @@ test('bytes: a drain waits for a response that pauses, and counts one that it cu
     (path) => new RawClient(t, port, `GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`)
   )
   await Promise.all([paused!.receives('begin'), idle!.receives('done')])
-  const drained = relay.drain(target, { lingerMs: 20, drainMaxMs: 3_600_000 })
-  await once(idle!.socket, 'close')
-  await until(() => target.links.size <= 1)
+  const drained = relay.drain(target, { lingerMs: 0, drainMaxMs: 3_600_000 })
+  t.is(target.links.size, 1)
   open[0]!.end('end')
   t.ok(await paused!.receives('end'))
   t.is(await drained, 0)

@@ -7,6 +7,7 @@ import * as tls from 'node:tls'
 import test, { type TestContext } from 'brittle'
 import { offeredProtocols } from '../../../../lib/host/launcher/http/client-hello.ts'
 import { goAwayFrame } from '../../../../lib/host/launcher/http/http2-reader.ts'
+import type { RelayTarget } from '../../../../lib/host/launcher/relay-connection.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { listen, RawClient, relayFor, stopClock } from '../../../support/host/proxies.ts'
 import { until } from '../../../support/wait.ts'
@@ -92,6 +93,36 @@ test('an HTTP/1 client finishes its request, and sends the next to the active ve
   client.socket.end(post(3))
   t.ok(await client.receives('<old 3>'), 'after a rollback, and with a half-close')
   t.is(target.counts.lost, 0)
+})
+
+test('an idle HTTP/1 connection outlasts a drain, whether or not a version serves', async (t) => {
+  for (const isPaused of [false, true]) {
+    const { relay, port, target, route } = await relayFor(t, echo('old'))
+    const ports = { tcp: await listen(t, echo('new')) }
+    const next: RelayTarget = { ...target, ports, links: new Set() }
+    const [client, leaving] = [new RawClient(t, port, post(1)), new RawClient(t, port, post(1))]
+    await Promise.all([client.receives('<old 1>'), leaving.receives('<old 1>')])
+    route(isPaused ? null : next)
+    t.is(await relay.drain(target, { lingerMs: 0, drainMaxMs: 0 }), 0)
+    t.is(next.links.size, 0, 'the new version gets no connection without a request')
+    client.socket.write(post(2))
+    leaving.socket.end()
+    await leaving.all()
+    route(next)
+    t.ok(await client.receives('<new 2>'))
+  }
+})
+
+test('an idle connection ends with its address, unless another covers it', async (t) => {
+  for (const host of ['0.0.0.0', '127.0.0.2']) {
+    const { relay, port, target } = await relayFor(t, echo('old'))
+    const client = new RawClient(t, port, post(1))
+    await client.receives('<old 1>')
+    relay.names = { [`${host}:${port}`]: 'tcp' }
+    await relay.drain(target, { lingerMs: 0, drainMaxMs: 0 })
+    client.socket.write(post(2))
+    t.is(await client.receives('<old 2>'), host === '0.0.0.0')
+  }
 })
 
 test('a pipelined request stays whole, wherever the handover divides it', async (t) => {

@@ -7,7 +7,7 @@ import * as net from 'node:net'
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
 import { Door, drain, ota, sockets, track, watchdog } from '../../../../lib/library/app/index.ts'
-import { canBind, isRaw, rawOfServer } from '../../../../lib/host/launcher/raw-socket.ts'
+import { canBind } from '../../../../lib/host/launcher/raw-socket.ts'
 import { ListeningSockets } from '../../../../lib/host/launcher/listening-sockets.ts'
 import { stall, stopClock } from '../../../support/host/proxies.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
@@ -63,12 +63,8 @@ async function raw(port: number, text: string): Promise<{ socket: net.Socket; al
 
 const plain = 'GET / HTTP/1.1\r\nhost: x\r\n\r\n'
 
-test('Node can bind without accepting and exposes raw server handles', async (t) => {
-  t.ok(canBind(), 'net._createServerHandle: without it apps need proxy mode')
-  const server = net.createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  t.ok(isRaw(rawOfServer(server)))
-  server.close()
+test('Node can bind without accepting', (t) => {
+  t.ok(canBind(), 'net._createServerHandle')
 })
 
 test('a held socket queues connections, and its address cannot be bound twice', async (t) => {

@@ -37,7 +37,7 @@ export interface HostBehavior {
   readonly tookMs?: { readonly migration?: number; readonly start?: number }
   readonly mayPause?: boolean
   /** The machine has no memory for two processes at once. */
-  readonly isMemoryLow?: boolean
+  readonly mustStopFirst?: boolean
   /** `same`: there is no down migration, and the release declares the data loss. */
   readonly down?: 'sealed' | 'same' | Reason
   readonly release?: 'released' | 'release-timeout'
@@ -249,7 +249,7 @@ export class SimulatedHost {
           tag: 'confirmed',
           op: command.op,
           mayPause: this.rules.mayPause === true,
-          isMemoryLow: this.rules.isMemoryLow === true,
+          mustStopFirst: this.rules.mustStopFirst === true,
           needsReleaseCommand: 'releaseCommand' in this.rules && this.releasedOp !== command.op
         })
       case 'release-command': {
@@ -412,7 +412,7 @@ export class SimulatedHost {
     const existing = this.procs[slot]
     if (existing !== null && existing.role !== 'down') throw new Error(`slot ${slot} is in use`)
     const sibling = this.procs[slot === 'a' ? 'b' : 'a']
-    if (this.rules.isMemoryLow === true && sibling !== null && sibling.role !== 'down') {
+    if (this.rules.mustStopFirst === true && sibling !== null && sibling.role !== 'down') {
       throw new Error('two at once, and memory for one')
     }
     if (!this.placed.has(release)) throw new Error(`${release} is not in its folder`)

@@ -50,16 +50,16 @@ export const upgradeScenarios: readonly UpgradeScenario[] = [
     plot: 'good',
     end: releaseB
   },
-  { name: 'memory for one', rules: { isMemoryLow: true }, plot: 'good', end: releaseB },
+  { name: 'memory for one', rules: { mustStopFirst: true }, plot: 'good', end: releaseB },
   {
     name: 'memory for one, level 2',
-    rules: { isMemoryLow: true, plan: { ...exclusive, ...level2 } },
+    rules: { mustStopFirst: true, plan: { ...exclusive, ...level2 } },
     plot: 'good',
     end: releaseB
   },
   {
     name: 'memory for one, crash on trial',
-    rules: { isMemoryLow: true, plan: level2 },
+    rules: { mustStopFirst: true, plan: level2 },
     plot: 'crash',
     end: releaseA
   },
@@ -237,7 +237,7 @@ export const upgradeScenarios: readonly UpgradeScenario[] = [
     end: releaseA
   },
   { name: 'again, rehearsed', rules: { plan: withShadow }, plot: 'again', end: releaseA },
-  { name: 'again, memory for one', rules: { isMemoryLow: true }, plot: 'again', end: releaseA },
+  { name: 'again, memory for one', rules: { mustStopFirst: true }, plot: 'again', end: releaseA },
   {
     name: 'again, and never primary',
     rules: { plan: level2, takeover: 'takeover-timeout' },

@@ -62,7 +62,7 @@ export class OperatedApp extends App {
   /** What the deployer does for `restart`. */
   restart(): void {
     const plan = { ...defaultHandoverPlan, handover: 'overlap', warmMs: MINUTE } as const
-    this.tell({ tag: 'apply-settings', plan, isMemoryLow: false, isManual: true })
+    this.tell({ tag: 'apply-settings', plan, mustStopFirst: false, isManual: true })
   }
 
   /** No release limits how many members may stop, so only the hook is asked. */

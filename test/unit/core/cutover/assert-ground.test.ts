@@ -48,7 +48,7 @@ test('a first install, a restart and new settings need no ground', (t) => {
   const plan = { handover: 'overlap', warmMs: 0, level: 0, split: false, maxPauseMs: null } as const
   for (const event of [
     { tag: 'restart' },
-    { tag: 'apply-settings', plan, isMemoryLow: false }
+    { tag: 'apply-settings', plan, mustStopFirst: false }
   ] as const) {
     sim.advance(HOUR)
     sim.dispatch(event)

@@ -39,7 +39,7 @@ test('a restart replaces the process in every handover mode', (t) => {
     { plan: { handover: 'exclusive' } },
     { plan: overlap },
     { plan: exclusive },
-    { isMemoryLow: true, plan: overlap },
+    { mustStopFirst: true, plan: overlap },
     { plan: { shadow: 'prefer', egress: 'prefer' } }
   ]
   for (const rules of kinds) {
@@ -166,28 +166,34 @@ test('new settings never change or blame the release, whenever and however they 
   })
   const ends = fc.constantFrom('well', 'exit', 'late exit', 'held')
   const afterMs = fc.constantFrom(0, MINUTE / 2, 2 * MINUTE, HOUR)
-  const property = fc.property(plans, ends, afterMs, fc.boolean(), (plan, end, ms, isMemoryLow) => {
-    const host = installed(releaseA, { plan })
-    upgrade(host, releaseB)
-    host.advance(ms)
-    if (end === 'held') host.dispatch({ tag: 'hold', on: true })
-    if (end === 'exit') host.rules = { plan, start: { [releaseB]: 'exit' } }
-    const whole = { ...plan, warmMs: MINUTE, split: false, maxPauseMs: null }
-    const { lastOp } = host.state
-    let waitedMs = 0
-    for (; host.state.lastOp === lastOp && waitedMs < HOUR; waitedMs += 1_000) {
-      host.advance(1_000)
-      host.dispatch({ tag: 'apply-settings', plan: whole, isMemoryLow })
+  const property = fc.property(
+    plans,
+    ends,
+    afterMs,
+    fc.boolean(),
+    (plan, end, ms, mustStopFirst) => {
+      const host = installed(releaseA, { plan })
+      upgrade(host, releaseB)
+      host.advance(ms)
+      if (end === 'held') host.dispatch({ tag: 'hold', on: true })
+      if (end === 'exit') host.rules = { plan, start: { [releaseB]: 'exit' } }
+      const whole = { ...plan, warmMs: MINUTE, split: false, maxPauseMs: null }
+      const { lastOp } = host.state
+      let waitedMs = 0
+      for (; host.state.lastOp === lastOp && waitedMs < HOUR; waitedMs += 1_000) {
+        host.advance(1_000)
+        host.dispatch({ tag: 'apply-settings', plan: whole, mustStopFirst })
+      }
+      host.rules = { plan }
+      if (end === 'late exit') host.exit(host.routed!)
+      host.advance(3 * MINUTE)
+      const { op, pointer, quarantine } = host.state
+      const isWarmKept = ms + waitedMs >= MINUTE && waitedMs < 2 * MINUTE
+      const isSame = host.serving === releaseB && pointer?.prev?.release === releaseA
+      const isQuiet = reportsOf(host).every(({ result, again }) => result === 'committed' && !again)
+      return isWarmKept && isSame && isQuiet && op === null && quarantine.length === 0
     }
-    host.rules = { plan }
-    if (end === 'late exit') host.exit(host.routed!)
-    host.advance(3 * MINUTE)
-    const { op, pointer, quarantine } = host.state
-    const isWarmKept = ms + waitedMs >= MINUTE && waitedMs < 2 * MINUTE
-    const isSame = host.serving === releaseB && pointer?.prev?.release === releaseA
-    const isQuiet = reportsOf(host).every(({ result, again }) => result === 'committed' && !again)
-    return isWarmKept && isSame && isQuiet && op === null && quarantine.length === 0
-  })
+  )
   fc.assert(property, { numRuns: 200 })
   t.pass()
 })

@@ -142,7 +142,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
     egress: fc.constantFrom('pass', 'unavailable', 'off'),
     acceptLoss: fc.boolean(),
     mayPause: fc.boolean(),
-    isMemoryLow: fc.boolean(),
+    mustStopFirst: fc.boolean(),
     needsReleaseCommand: fc.boolean(),
     readyMs: fc.constantFrom(0, 9_000),
     pauseMs: fc.constantFrom(0, 9_000),

@@ -83,7 +83,7 @@ function stops(plan: Partial<HandoverPlan>): readonly (string | null)[] {
     sim.nowMs
   ).state
   const forUpgrade = stopOf(inTurn, { tag: 'confirmed', op: inTurn.op!.op })
-  const forMemory = stopOf(inTurn, { tag: 'confirmed', op: inTurn.op!.op, isMemoryLow: true })
+  const forMemory = stopOf(inTurn, { tag: 'confirmed', op: inTurn.op!.op, mustStopFirst: true })
   upgrade(sim, releaseB)
   sim.advance(700 * SECOND)
   const { state, nowMs } = sim
@@ -98,7 +98,7 @@ function stops(plan: Partial<HandoverPlan>): readonly (string | null)[] {
     stopOf(state, {
       tag: 'apply-settings',
       plan: { ...settings, maxPauseMs: null },
-      isMemoryLow: false
+      mustStopFirst: false
     })
   ]
 }
