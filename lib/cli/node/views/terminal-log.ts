@@ -100,7 +100,7 @@ const warnings: typeof formatters = {
   'other-instance': ownText,
   'disk-missing': ownText,
   'files-not-persisted': ({ path }) =>
-    `the app wrote ${path}, which the next release will not see unless its signers list it under "persist"`
+    `${path} was added or changed, and the next release will not see it unless its signers list it under "persist"`
 }
 
 /** Events that `journalctl -p warning` shows. */

@@ -84,8 +84,17 @@ export class WrittenFiles {
     for (const name of await disk.list(join(home.path, rescuedFolder))) {
       if (name.startsWith(rescuePrefix)) continue
       const folder = join(rescuedFolder, name)
-      paths.push((await disk.list(join(home.path, folder))).map((path) => join(folder, path)))
+      const entries = await disk.list(join(home.path, folder))
+      paths.push(await Promise.all(entries.map((path) => this.#innermost(join(folder, path)))))
     }
     return paths.flat()
+  }
+
+  /** Names the file itself if it is alone in its folder. */
+  async #innermost(path: string): Promise<string> {
+    const { disk, home } = this.#deps
+    const isFolder = (await disk.stat(join(home.path, path)))?.type === 'folder'
+    const [only, ...others] = isFolder ? await disk.list(join(home.path, path)) : []
+    return only === undefined || others.length > 0 ? path : await this.#innermost(join(path, only))
   }
 }

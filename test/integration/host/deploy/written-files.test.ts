@@ -34,7 +34,7 @@ test('added files stay through a restart, and are rescued with their release', a
     await node.keepOnly(b)
     t.absent(existsSync(node.home.tree(a)))
     t.alike(node.contents('rescued/aaaaaaaa'), data)
-    t.is((await node.written())[0], 'rescued/aaaaaaaa/public')
+    t.is((await node.written())[0], 'rescued/aaaaaaaa/public/up/.cache/a')
   }
 })
 
