@@ -3,12 +3,11 @@ import type { UncleanStopsView } from '../../core/cutover/edges/unclean-stops.ts
 import type { Disk } from '../../core/base/ports.ts'
 import { readRunSpec } from '../../host/deploy/spec/runspec.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
-import { managesCgroup } from '../../host/system/proc.ts'
-import { enforceable, limitsWarning } from '../../host/container/cgroups.ts'
+import { appliedLimits } from '../../host/deploy/supervisor/applied-limits.ts'
+import { limitsWarning } from '../../host/container/cgroups.ts'
 import type { CommandPhase } from '../../host/deploy/install/release-command.ts'
 import type { Home } from '../../host/deploy/home/home.ts'
-import { detectConfinement } from '../../host/sandbox/privileges/drop.ts'
-import { enforcedLimits, type LimitsView } from '../../host/sandbox/privileges/limits.ts'
+import type { LimitsView } from '../../host/sandbox/privileges/limits.ts'
 import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
 import { readShadowReport, formatShadowReport } from '../../host/deploy/shadow/report.ts'
 import { readActiveParams, type ActiveParams } from './app-params.ts'
@@ -34,6 +33,8 @@ import type { ReportedFailure } from '../../core/records/failure-report.ts'
 export interface DeploymentView extends RunnerStatus {
   /** The app's user. Null if it runs as the daemon's user, without isolation. */
   readonly user: string | null
+  /** Those that the operator has granted that user. Absent if there are none. */
+  readonly capabilities?: readonly string[]
   /** Present if the running app is isolated in another way than by `user`. */
   readonly isolation?: string
   /** Whether the operator's command overrides the release's. */
@@ -88,9 +89,6 @@ export interface DeploymentReleases {
 const ignoredArgumentsText =
   '[app] args has no effect, because the start script of the release does not pass on "$@"; ask its signers for that, or set [app] command'
 
-/** Probed once, because capabilities do not change while the daemon runs. */
-let cachedCapabilities: ReturnType<typeof detectConfinement> | null = null
-
 export async function readDeploymentView(
   disk: Disk,
   deployer: Deployer,
@@ -100,10 +98,8 @@ export async function readDeploymentView(
   const { home, folders, settings } = deployer
   const subject = next ?? running
   const spec = running === null ? null : await readSpecIfPresent(disk, home, running)
-  const capabilities = await (cachedCapabilities ??= detectConfinement({ readOnly: true }))
   const isolation = spec === null ? null : runners.find(spec)?.program?.describeIsolation?.(spec)
   const isIsolated = typeof isolation === 'string'
-  const group = isIsolated || managesCgroup(process.ppid) ? home.path : null
   const added: RunnerStatus = {}
   for (const runner of runners.all) Object.assign(added, await runner.status?.({ disk, home }))
   const { paths } = folders.written
@@ -134,17 +130,14 @@ export async function readDeploymentView(
     ),
     localProcesses: localProcesses(deployer.furtherProcesses),
     user: user?.name ?? null,
+    ...(user?.capabilities && { capabilities: user.capabilities }),
     overridden: spec?.overridden ?? false,
     configFault: settings.view.fault ?? null,
     settings: settings.view,
     limits:
       spec === null || !hasProgram(spec)
         ? null
-        : enforcedLimits(
-            isIsolated ? enforceable(spec.limits) : spec.limits,
-            { ...capabilities, cgroup: group },
-            user
-          ),
+        : await appliedLimits(spec.limits, { user, isContainer: isIsolated }),
     ...(await shadowView(disk, home, subject, next !== null)),
     failures: deployer.failures.shown,
     ...(failedChecks.length > 0 && { checkFailures: failedChecks }),

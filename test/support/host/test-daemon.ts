@@ -218,7 +218,8 @@ export class TestDaemon {
     const { services, folders: installed } = this.deployer
     const needsReleaseCommand =
       (await services.isCheckDue(op, release)) || (await installed.command.isDue(op, release))
-    this.dispatch({ tag: 'confirmed', op, needsReleaseCommand })
+    const mustStopFirst = await this.deployer.mustStopFirst()
+    this.dispatch({ tag: 'confirmed', op, needsReleaseCommand, mustStopFirst })
   }
 
   async #fetch(op: number, release: string): Promise<void> {

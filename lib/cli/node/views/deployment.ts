@@ -39,7 +39,7 @@ export function deploymentRows(view: DeploymentView): Row[] {
   if (configFault !== null) {
     rows.push(['config', `not applied, the app uses the previous one: ${escapeText(configFault)}`])
   }
-  rows.push(...namedRows('app wrote', (view.written ?? []).map(escapeText)))
+  rows.push(...namedRows('changed', (view.written ?? []).map(escapeText)))
   if (view.releaseCommand !== undefined) {
     rows.push(['upgrade', `the release command is ${escapeText(view.releaseCommand)}`])
   }
@@ -49,7 +49,8 @@ export function deploymentRows(view: DeploymentView): Row[] {
   if (overridden) rows.push(['command', 'overridden by the operator'])
   if (view.ownArguments !== undefined)
     rows.push(['arguments', `${view.ownArguments} added by the operator`])
-  const byUser = user === null ? 'none: app and daemon share a user' : `user ${user}`
+  const granted = view.capabilities ? `, with ${view.capabilities.join(', ')}` : ''
+  const byUser = user === null ? 'none: app and daemon share a user' : `user ${user}${granted}`
   rows.push(['isolation', escapeText(view.isolation ?? byUser)])
   if (limits !== null) rows.push(['limits', limitsText(limits)])
   const params = Object.entries(view.params ?? {}).map(
