@@ -3,7 +3,6 @@ import { isOtherChannel, serviceName } from '../../core/problems/name-nodes.ts'
 import {
   distinctProblems,
   withNodeName,
-  withoutQuarantineCode,
   type KnownNodes
 } from '../../publisher/dashboard/page/wording.ts'
 import type { Remedy } from '../../core/problems/remedy.ts'
@@ -51,10 +50,7 @@ export function problemRows(
     const isNew = (id: string, at: number): boolean =>
       (!later.has(id) || (at === 0 && lastOwn > 0)) && known?.has(id) !== true
     return [
-      [
-        severity === 'critical' ? 'PROBLEM' : 'problem',
-        escapeText(subject + withoutQuarantineCode(text))
-      ],
+      [severity === 'critical' ? 'PROBLEM' : 'problem', escapeText(subject + text)],
       ...remedies
         .filter((remedy, at) => isNew(remedyId(problem, remedy), at))
         .map((remedy): Row => [

@@ -55,13 +55,3 @@ export function messageWithErrno(failure: {
   // oxlint-disable-next-line messages/no-matching -- It looks for the system's code.
   return errno === null || message.includes(errno) ? message : `${message} (${errno})`
 }
-
-/** Breaks a long text into lines at its semicolons. Show all of them: no line has a meaning of its own. */
-export function clauseLines(text: string | undefined): readonly string[] {
-  return text?.split('; ') ?? []
-}
-
-/** Makes texts equal that differ only in their numbers and durations, whatever their words. */
-export function withoutFigures(text: string): string {
-  return text.replaceAll(/\b\d[\d.]*(?: (?:ms|s|min|h|d)\b)?/g, '')
-}

@@ -54,6 +54,25 @@ export function blamesTarget({
   return state === 'failed' && reason?.kind !== 'host-fault' && !faults?.diagnosis?.isUnblamed
 }
 
+/** Whether the node keeps the release despite a finding, and asks the signers about it. */
+export function asksAbout(node: NodeFacts, release: string): boolean {
+  const isLeaving = node.state === 'rolling-back'
+  return node.release === release && !isLeaving && node.faults?.finding?.state === 'question'
+}
+
+/** Whether the node has left the release, or cannot run it, without having blamed it. */
+export function awaitsAttempt(node: NodeFacts, release: string): boolean {
+  const { regression, unexplained, outage, diagnosis, command, app } = node.faults ?? {}
+  if (unexplained?.release === release || outage?.release === release) return true
+  if (node.release !== release && diagnosis?.shared?.release === release)
+    return diagnosis.shared.awaitsVerdict
+  if (regression !== undefined && (node.rollout?.release ?? node.target) === release)
+    return regression.state !== 'measuring'
+  if (node.target !== release || blamesTarget(node)) return false
+  const isDown = node.release === release && app !== undefined
+  return node.state === 'failed' || isDown || command?.release === release
+}
+
 interface ReleaseFacts {
   readonly release: string
   readonly label: string

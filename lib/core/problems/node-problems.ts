@@ -7,7 +7,7 @@ import { checkProblem } from './check-problem.ts'
 import { commandProblem } from './command-problem.ts'
 import { leftConverted } from './conversion-problem.ts'
 import { errorRates, isOnlyOutputWorse } from './error-rates.ts'
-import { blamesTarget, graceMs, type NodeFacts } from './facts.ts'
+import { asksAbout, blamesTarget, graceMs, type NodeFacts } from './facts.ts'
 import {
   describeVariables,
   describeDisk,
@@ -233,7 +233,7 @@ function regression(subject: Subject): Finding | null {
   const release = runsRegression(node) ? node.release : (node.rollout?.release ?? node.target)
   const { rollout } = channel
   const isCurrent = rollout?.release === release && rollout.outcome !== 'aborted'
-  if (release === null || node.state === 'failed') return null
+  if (release === null || node.state === 'failed' || asksAbout(node, release)) return null
   if (!isCurrent && !runsRegression(node)) return null
   const isRunning = node.release === release
   const measured = node.faults?.regression

@@ -1,7 +1,7 @@
 /** Finds the one cause behind several problems of a channel: a fault that does not depend on the version. */
 import { listFirst } from '../base/format-text.ts'
 import type { RouteChange } from '../records/diagnosis.ts'
-import { isBlamedOn, type ChannelFacts, type NodeFacts } from './facts.ts'
+import { awaitsAttempt, isBlamedOn, type ChannelFacts, type NodeFacts } from './facts.ts'
 import { describeSuspects, suspectedVariables } from './last-change.ts'
 import { mayBeOver, worksAgain } from './observation.ts'
 import {
@@ -226,11 +226,16 @@ function describeVerdict(
   const { rollsBack, isAborted } = releases.find((one) => one.release === release) ?? {}
   if (isAborted === true) return ''
   const isOpen = rollout?.release === release && rollout.outcome === null
-  const awaitsVerdict = affected.some(
-    ({ node }) => node.faults?.diagnosis?.shared?.awaitsVerdict ?? isOpen
-  )
-  if (rollsBack !== undefined || !awaitsVerdict) return 'neither is blamed'
-  const isRunning = !isPresent && affected.some(({ node }) => node.release === release)
-  const next = isRunning ? 'is being judged again' : 'will be tried again'
+  const judges = affected
+    .map(({ node }) => node)
+    .filter((node) => node.faults?.diagnosis?.shared?.awaitsVerdict ?? isOpen)
+  if (rollsBack !== undefined || judges.length === 0) return 'neither is blamed'
+  const isRunning = judges.some((node) => node.release === release)
+  const next =
+    isRunning && !isPresent
+      ? 'is being judged again'
+      : judges.some((node) => awaitsAttempt(node, release))
+        ? 'will be tried again'
+        : 'is still being judged'
   return `${labelOf(channel, release)} is not blamed, and ${next}`
 }

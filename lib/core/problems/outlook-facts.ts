@@ -5,6 +5,8 @@ import type { RolloutView } from '../rollout/state/decision.ts'
 import { listNodes, type NamedNodes } from '../rollout/state/node-names.ts'
 import type { NodeFacts } from './facts.ts'
 import type { Problem } from './types.ts'
+import { describeWait } from '../rollout/state/wait-text.ts'
+import type { Wait } from '../rollout/state/wait.ts'
 
 export type OutlookNode = NodeFacts & {
   readonly pace?: NodePace | undefined
@@ -34,6 +36,10 @@ export interface OutlookFacts {
   readonly hasRival?: boolean
   /** It converts the data one way, so that its nodes cannot go back. */
   readonly isConversion?: boolean
+  /** Nodes answer, but none of them has an invite. */
+  readonly lacksMembers?: boolean
+  /** The reports behind its halt, in words. */
+  readonly haltEvidence?: string
   /** Completes "waits for", if too many members are unavailable for another one to stop its app. */
   readonly awaitedMembers?: string | null
 }
@@ -92,6 +98,18 @@ export function presentOutage(
     ({ kind, release, severity, node }) =>
       kind === 'outage' && release === facts.release && (severity === 'critical' || node !== null)
   )
+}
+
+/** Conditions that neither time nor the node's turn will change. */
+const lastingConditions = new Set(['platform', 'requirements', 'dead-end', 'policy', 'selector'])
+
+export function lacksCondition({ state, reason }: NodeFacts): boolean {
+  return state === 'waiting' && lastingConditions.has(reason?.code ?? '')
+}
+
+/** Words a wait, and calls its nodes as the problems do. */
+export function quoteWait(facts: OutlookFacts, wait: Wait): string {
+  return describeWait(wait, (nodes) => nameListed(facts, nodes))
 }
 
 /** The nodes that lack the release, if no canary is under way and each of them `isHeld`. */

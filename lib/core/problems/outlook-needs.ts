@@ -1,7 +1,7 @@
 /** The cases in which a rollout does not complete unless a person acts. The first that applies counts. */
 import { SECOND } from '../base/units.ts'
 import { isBusy } from '../cutover/guard/wait-text.ts'
-import { blamesTarget, graceMs, type NodeFacts } from './facts.ts'
+import { asksAbout, blamesTarget, graceMs, type NodeFacts } from './facts.ts'
 import { worksAgain } from './observation.ts'
 import {
   awaitedRetry,
@@ -12,6 +12,8 @@ import {
   namesOf,
   presentOutage,
   problemsWith,
+  quoteWait,
+  lacksCondition,
   type OutlookFacts,
   type OutlookNode
 } from './outlook-facts.ts'
@@ -66,7 +68,10 @@ function blamingNodes({ nodes, release }: OutlookFacts): readonly NodeFacts[] {
 /** A node may have gone off since its report, or withhold its status. */
 function failedText(facts: OutlookFacts): string {
   const blaming = blamingNodes(facts)
-  return blaming.length > 0 ? `it failed on ${namesOf(blaming)}` : 'it did not pass on its canaries'
+  if (blaming.length > 0) return `it failed on ${namesOf(blaming)}`
+  const results = waitOfKind(facts.view.waits, 'bad-results', 'over-limit', 'worse-than-baseline')
+  const evidence = facts.haltEvidence ?? (results && quoteWait(facts, results))
+  return `it did not pass on its canaries${evidence ? ` (${evidence})` : ''}`
 }
 
 function sharedNumber(facts: OutlookFacts): Need | null {
@@ -79,7 +84,9 @@ function endedBadly(facts: OutlookFacts): Need | null {
   const { state, view, release, nodes } = facts
   if (state === 'rejected') {
     const remedies = [publish(facts, 'to publish another release')]
-    return { cause: 'rejected', text: "the nodes' operators have voted against it", remedies }
+    const votes = waitOfKind(view.waits, 'condition')
+    const text = `the nodes' operators have voted against it${votes ? ` (${votes.text})` : ''}`
+    return { cause: 'rejected', text, remedies }
   }
   if (state === 'failed') {
     const failed = nodes.filter((node) => node.state === 'failed')
@@ -142,10 +149,16 @@ function openFailures(facts: OutlookFacts): Need | null {
 
 /** A node keeps the release, but does not pass it. Without such a problem, a check is only pending. */
 function finding(facts: OutlookFacts): Need | null {
+  const isHeld = waitOfKind(facts.view.waits, 'finding') !== undefined
+  const asking = facts.nodes.filter(
+    (node) => node.follower !== true && asksAbout(node, facts.release)
+  )
   // A canary whose members are only silent reports no finding, and does not pass either.
-  const problems = waitOfKind(facts.view.waits, 'finding')
-    ? problemsWith(facts, 'canary', 'resources')
-    : problemsWith(facts, 'canary').filter(({ figure }) => (figure?.value ?? 0) * SECOND >= graceMs)
+  const isOpen = ({ kind, figure, node }: Problem): boolean =>
+    kind === 'canary'
+      ? (figure?.value ?? 0) * SECOND >= graceMs
+      : asking.some(({ key }) => key === node?.key)
+  const problems = problemsWith(facts, 'canary', 'resources').filter((one) => isHeld || isOpen(one))
   const [first] = problems
   if (first === undefined) return null
   const names = namesOf(problems.flatMap(({ kind, node }) => (kind === first.kind && node) || []))
@@ -220,6 +233,10 @@ function heldNodes(facts: OutlookFacts): Need | null {
 function stall(facts: OutlookFacts): Need | null {
   const { view, nodes, release, problems } = facts
   const stop = abort(facts)
+  if (facts.lacksMembers === true) {
+    const text = 'no member can report on it: nodes need an invite'
+    return { cause: 'stalled', text, remedies: [showNodes, stop] }
+  }
   const outage = presentOutage(facts)
   if (outage !== undefined) {
     // Nodes that could not start the release try it once the outage has ended.
@@ -254,10 +271,22 @@ function stall(facts: OutlookFacts): Need | null {
   const look = own[0]?.remedies.slice(0, 1) ?? []
   // Older nodes do not say that a wait is for a block height, where an abort would stop the chain.
   const ends = waiting.some(({ faults }) => isBusy(faults?.waiting)) ? [] : [stop]
-  const text = isAwaited
-    ? 'a canary has given no result in time'
-    : unable.length > 0
-      ? `${namesOf(unable)} cannot install it`
-      : 'no further node can install it'
+  const text = describeStall(facts, isAwaited ? [] : unable)
   return { cause: 'stalled', text, remedies: [...look, showNodes, ...ends] }
+}
+
+/** A node that has failed is listed as a problem with its reason, but one that lacks a condition is not. */
+function describeStall(facts: OutlookFacts, unable: readonly NodeFacts[]): string {
+  const lacking = unable.filter(lacksCondition)
+  const [first] = lacking
+  if (first?.reason) return `it cannot run on ${namesOf(lacking)}: ${first.reason.text}`
+  const failed = unable.filter(({ state }) => state === 'failed')
+  if (failed.length > 0) return `it cannot run on ${namesOf(failed)}`
+  const { waits, canaries, good, failures } = facts.view
+  const wait = waits.find(({ kind }) => kind !== 'failed')
+  if (wait !== undefined) return quoteWait(facts, wait)
+  if (canaries > good + failures) return 'a canary has given no result in time'
+  return unable.length > 0
+    ? `${namesOf(unable)} cannot install it`
+    : 'no further node can install it'
 }

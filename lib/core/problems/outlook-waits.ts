@@ -1,6 +1,6 @@
 /** Says what a rollout that needs no person is waiting for. */
 import { isBusy } from '../cutover/guard/wait-text.ts'
-import type { NodeFacts } from './facts.ts'
+import { awaitsAttempt, type NodeFacts } from './facts.ts'
 import {
   awaitedRetry,
   awaitsOperator,
@@ -10,20 +10,30 @@ import {
   namesOf,
   presentOutage,
   problemsWith,
+  quoteWait,
   type OutlookFacts
 } from './outlook-facts.ts'
 import type { WaitCause } from './types.ts'
-import { waitOfKind } from '../rollout/state/wait.ts'
-import { describeWait } from '../rollout/state/wait-text.ts'
+import { waitOfKind, type Wait } from '../rollout/state/wait.ts'
 
-interface Wait {
+interface Course {
   readonly cause: WaitCause
   readonly text: string
 }
 
-const waitFor = (cause: WaitCause, what: string): Wait => ({ cause, text: `it waits for ${what}` })
+/** The problems tell of failures, and a second attempt is the plan's next step. */
+const toldElsewhere = new Set<Wait['kind']>(['failed', 'retry', 'signers'])
 
-export function findWait(facts: OutlookFacts): Wait {
+const waitFor = (cause: WaitCause, what: string): Course => ({
+  cause,
+  text: `it waits for ${what}`
+})
+
+function hasToWait(facts: OutlookFacts, cause: WaitCause, wait: Wait): Course {
+  return { cause, text: `it has to wait (${quoteWait(facts, wait)})` }
+}
+
+export function findCourse(facts: OutlookFacts): Course {
   const { state, view, awaitedMembers } = facts
   if (state === 'unknown') return waitFor('answer', 'a node to answer')
   if (state === 'pending-halt') return waitFor('verdict', 'the nodes to agree to stop it')
@@ -36,12 +46,15 @@ export function findWait(facts: OutlookFacts): Wait {
     'end-time'
   )
   if (condition !== undefined && view.isLastStep !== true)
-    return { cause: 'condition', text: `it has to wait (${describeWait(condition)})` }
+    return hasToWait(facts, 'condition', condition)
   if (facts.isPlanned) return waitFor('planned', 'its planned switch, such as at a block height')
   const held = heldCanaries(facts)
   if (held.length > 0)
     return waitFor('operator', `the operator of ${namesOf(held)}, but for a few hours at most`)
-  if (presentOutage(facts) !== undefined) return waitFor('outage', 'the outage to end')
+  // A canary that keeps the release is measured during an outage too, and may pass.
+  const isKeptBack = facts.nodes.some((node) => awaitsAttempt(node, facts.release))
+  if (isKeptBack && presentOutage(facts) !== undefined)
+    return waitFor('outage', 'the outage to end')
   if (problemsWith(facts, 'canary').length > 0)
     return waitFor('members', 'the members that have become unavailable')
   const retry = findRetry(facts)
@@ -59,6 +72,9 @@ export function findWait(facts: OutlookFacts): Wait {
   const [first] = heldBy(facts, (node) => describeOwnTime(node) !== undefined)
   const ownTime = first && describeOwnTime(first)
   if (ownTime !== undefined) return waitFor('time', ownTime)
+  const waits = view.isLastStep === true ? [] : view.waits
+  const other = waits.find(({ kind }) => !toldElsewhere.has(kind)) ?? view.next
+  if (other !== null && other.kind !== 'nodes') return hasToWait(facts, 'nodes', other)
   return waitFor('nodes', describeNextStep(facts))
 }
 
@@ -71,7 +87,7 @@ export function awaitedRise({ nodes, release }: OutlookFacts) {
   return null
 }
 
-function findRetry(facts: OutlookFacts): Wait | null {
+function findRetry(facts: OutlookFacts): Course | null {
   const doubting = problemsWith(facts, 'regression').map(({ node }) => node?.key)
   const nodes = facts.nodes.filter((node) => doubting.includes(node.key) && !awaitsOperator(node))
   const retrying = awaitedRetry(facts)

@@ -6,7 +6,7 @@
 import { blamesTarget, type ChannelFacts, type NodeFacts } from './facts.ts'
 import { problemsWith, type OutlookFacts } from './outlook-facts.ts'
 import { findNeed } from './outlook-needs.ts'
-import { findWait } from './outlook-waits.ts'
+import { findCourse } from './outlook-waits.ts'
 import { remedy, type Remedy } from './remedy.ts'
 import type { Outlook } from './types.ts'
 import { waitOfKind } from '../rollout/state/wait.ts'
@@ -30,7 +30,7 @@ export function outlookOf(facts: OutlookFacts): Outlook | null {
   if (endedStates.has(state)) return null
   const need = findNeed(facts)
   if (need === null) {
-    const { cause, text } = findWait(facts)
+    const { cause, text } = findCourse(facts)
     return { needsPerson: false, cause, text: `${label} goes on by itself: ${text}`, remedies: [] }
   }
   const { cause, text, remedies } = need

@@ -24,6 +24,8 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
   if (finding?.state === 'variables') return variablesQuestion(subject, found)
   if (finding?.state === 'standstill') return standstill(subject, found)
   if (finding?.state === 'unconfirmed') return unconfirmedReading(subject, release, found)
+  // During a rollback, the node's release is already the previous one, which the finding is not about.
+  if (node.state === 'rolling-back' && node.target !== release) return null
   const facts = channel.releases.find((one) => one.release === release)
   const { text: errors } = errorRates(node, release)
   // Nobody is advised to accept a version that also fails clearly more requests. A pause refuses it.

@@ -9,8 +9,8 @@ const oldVersionUnhealthyText =
 export function describeReason(reason: StatusReason): string {
   const { code, exitCode, signal } = reason
   const text = readIsOldVersionUnhealthy(reason) ? oldVersionUnhealthyText : reason.text
-  // A condition id adds nothing to its text.
-  const facts = isErrorCode(code) ? [code] : []
+  // A condition id adds nothing to its text, and a quarantine is the consequence of a failure.
+  const facts = isErrorCode(code) && code !== 'QUARANTINED' ? [code] : []
   if (exitCode !== null) facts.push(`exit status ${exitCode}`)
   if (signal !== null) facts.push(signal)
   return facts.length === 0 ? text : `${text} (${facts.join(', ')})`

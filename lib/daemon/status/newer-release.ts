@@ -2,6 +2,7 @@ import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { Authority } from '../../core/authority/authority.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
+import { refusals } from '../../core/trust/queries/release-permission.ts'
 
 /** A newer release that, according to peers, the fleet has finished rolling out. */
 export interface BehindView {
@@ -27,6 +28,8 @@ export function findNewerFleetRelease(
   const known = claim === null ? null : findHeldRelease(authority.trustState, claim.release)
   // Peers go by the channel of the running release, which the node may have left.
   if (claim === null || known?.body.channel !== channel) return null
+  // A claim outlasts the abort of its release.
+  if (refusals(authority.trustState, known.id).aborted.length > 0) return null
   const { label, head } = known.body
   return { release: toZ32(known.id), label, sinceMs: head.issuedMs, by: claim.by }
 }

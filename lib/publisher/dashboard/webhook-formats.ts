@@ -94,21 +94,17 @@ function teamsMessage(event: FleetEvent): object {
 
 /** The event as one line, so that a label or a node's name cannot start a heading or list. */
 function chatText(
-  { text, summary = text, problems = [], outlook, release }: FleetEvent,
+  { text, summary = text, problems = [], outlook }: FleetEvent,
   escape: (char: string) => string
 ): string {
   const distinct = distinctProblems(problems)
   const told = describeProblems(distinct)
   const shown = distinct.slice(0, problemsInChatMax)
   const critical = shown.filter(({ severity }) => severity === 'critical').length
-  const isExplained =
-    outlook?.cause === 'lost' ||
-    (outlook?.cause === 'failed' &&
-      shown.some((one) => one.kind === 'failed' && one.release === release))
   const line = [
     plainText(text),
     ...told.toSpliced(critical, 0, ...(outlook ? [describeOutlook(outlook)] : [])),
-    ...(summary === text || isExplained ? [] : [plainText(summary)])
+    ...(summary === text || outlook ? [] : [plainText(summary)])
   ].join('. ')
   let escaped = ''
   for (const char of line) {

@@ -1,9 +1,6 @@
 /** Recognises a rollout that the nodes' hooks hold on purpose, as for a switch at a block height. */
-import { listFirst } from '../../core/base/format-text.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import type { NodeRow } from './types.ts'
-
-const namedMax = 3
 
 interface Rollout {
   readonly release: string
@@ -28,14 +25,6 @@ export function awaitsPlannedSwitch(rollout: Rollout): boolean {
   if (planned < all.length && seemsStalled) return true
   if (others.length === online.length) return planned > 0
   return planned > 0 && planned === others.length && view.canaries <= view.good
-}
-
-export function describePlannedWait(rollout: Rollout): string {
-  const held = plannedNodes(rollout).filter(({ faults }) => faults?.plannedSwitch?.state === 'held')
-  const names = held.map(({ name }) => name)
-  return held.length === 0
-    ? 'the hooks have agreed, and the nodes switch by themselves'
-    : `hooks.idle holds it on ${listFirst(names, namedMax)} until its time, such as a block height`
 }
 
 function plannedNodes({ nodes, release }: Rollout): readonly NodeRow[] {

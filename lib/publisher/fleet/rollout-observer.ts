@@ -51,7 +51,6 @@ import {
   countNotServing,
   rolloutState,
   sampleScale,
-  summarizeRollout,
   delayOf,
   isBlamed,
   troubleWith,
@@ -73,6 +72,8 @@ import { intermittentProgress } from '../../core/rollout/outcome/intermittent-pr
 import { networkRules } from '../../core/evidence/modes.ts'
 import { summarizeFollowers } from './followers.ts'
 import { followFleet, isAheadOfFleet, isFirstInstall } from './follow-fleet.ts'
+import { summarizeRollout } from './rollout-summary.ts'
+import type { Outlook } from '../../core/problems/types.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */
 const syncIntervalMs = 10 * SECOND
@@ -289,8 +290,7 @@ export class RolloutObserver {
     const outlook = observedOutlook(known, state, channelFacts)
     const variablesTrial = findTrial(channelFacts.nodes, channelFacts.changes ?? [])
     const progress = {
-      ...describeProgress(known, evaluated, state, this.#ratesOf(observed)),
-      ...(outlook && { outlook }),
+      ...describeProgress(known, evaluated, { state, outlook }, this.#ratesOf(observed)),
       ...(followers && { followers }),
       ...(variablesTrial && { variablesTrial }),
       inService
@@ -444,7 +444,7 @@ function pendingNodes(pool: PoolView, hex: string): ReadonlySet<string> {
 function describeProgress(
   observed: ObservedRollout,
   { facts, view, elapsedMs, network, stage }: EvaluatedRollout,
-  state: RolloutState,
+  { state, outlook }: { readonly state: RolloutState; readonly outlook: Outlook | null },
   rates: Comparison | null
 ): RolloutSummary {
   const { release, label } = observed
@@ -461,10 +461,10 @@ function describeProgress(
   const awaited = findAwaited(observed.nodes, release, pending, observed.recounted)
   const pace = rolloutPace(observed.nodes, rollout.policy)
   const isOpen = observed.outcome === null && awaited.text !== null
-  const { troubled, rolledBack } = troubleWith(observed)
-  const delay = delayOf(observed, state)
-  const clauses = summarizeRollout(observed, state)
-  const isRetried = rolledBack.length > 0 && (view.small || view.good === 0)
+  const { troubled, isRolledBack } = troubleWith(observed)
+  const delay = delayOf(observed, state, outlook)
+  const clauses = summarizeRollout(observed, state, outlook)
+  const isRetried = isRolledBack && (view.small || view.good === 0)
   // Nobody can say when a rollout goes on that waits for one of these.
   const isWaiting =
     delay === 'outage' || delay === 'planned' || isRetried || awaitedMembers(observed) !== null
@@ -478,6 +478,7 @@ function describeProgress(
     state,
     summary: `${clauses.map(({ text }) => text).join('; ')}.`,
     clauses,
+    ...(outlook && { outlook }),
     processes: combineChecks(observed.nodes, release),
     ...countNotServing(observed),
     ...(observed.isFirst

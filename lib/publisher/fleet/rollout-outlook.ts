@@ -4,7 +4,9 @@ import { outlookOf, planFacts } from '../../core/problems/outlook.ts'
 import type { Outlook } from '../../core/problems/types.ts'
 import {
   awaitedMembers,
-  delayOf,
+  haltEvidence,
+  isPlanned,
+  lacksMembers,
   type ObservedRollout,
   type RolloutState
 } from './rollout-state.ts'
@@ -24,7 +26,9 @@ export function observedOutlook(
     view,
     nodes: nodes.filter((node) => node.state !== 'offline' && node.state !== 'unknown'),
     problems,
-    isPlanned: delayOf(rollout, state) === 'planned',
+    isPlanned: isPlanned(rollout, state),
+    lacksMembers: lacksMembers(rollout),
+    ...(state === 'halted' && { haltEvidence: haltEvidence(view, rollout.shadows) }),
     hasRival: rivals.length > 0 && outcome === null && state === 'stalled',
     awaitedMembers: awaitedMembers(rollout)
   })

@@ -1,24 +1,15 @@
 /** Decides what an observer can truthfully say about a rollout. */
-import { listFirst, pluralize } from '../../core/base/format-text.ts'
-import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
-import { isTestedByPeers } from '../../core/problems/check-problem.ts'
+import { pluralize } from '../../core/base/format-text.ts'
 import { blamesTarget } from '../../core/problems/facts.ts'
 import { graceMs } from '../../core/problems/facts.ts'
-import { presentOutage } from '../../core/problems/outlook-facts.ts'
-import { hasRecovered } from '../../core/problems/observation.ts'
-import type { Problem } from '../../core/problems/types.ts'
+import { lacksCondition, presentOutage } from '../../core/problems/outlook-facts.ts'
+import type { Outlook, Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import type { Phase } from '../../core/rollout/state/memory.ts'
-import { listNodes } from '../../core/rollout/state/node-names.ts'
-import { describeReason } from '../../core/records/describe-reason.ts'
-import { analysisCodes } from '../../core/records/status-report.ts'
-import { describeRates } from './node-rows.ts'
-import { awaitsPlannedSwitch, describePlannedWait } from './planned-switch.ts'
+import { awaitsPlannedSwitch } from './planned-switch.ts'
 import { countGroups } from '../members/count-groups.ts'
-import { undecidedMembers } from './undecided-members.ts'
-import type { Clause, NodeList, NodeRow, RolloutSummary } from './types.ts'
-import { describeWait, describeWaits } from '../../core/rollout/state/wait-text.ts'
+import type { NodeList, NodeRow, RolloutSummary } from './types.ts'
 import { waitOfKind } from '../../core/rollout/state/wait.ts'
 
 /**
@@ -65,9 +56,7 @@ export interface ObservedRollout {
   readonly problems?: readonly Problem[]
 }
 
-const namedMax = 3
-
-/** The number of nodes on which the release is in trouble, and the names of those that left it. */
+/** The number of nodes on which the release is in trouble, and whether any has left it. */
 export function troubleWith({ problems = [], release }: ObservedRollout) {
   const own = problems.filter(
     (problem) =>
@@ -76,39 +65,47 @@ export function troubleWith({ problems = [], release }: ObservedRollout) {
   )
   return {
     troubled: new Set(own.map(({ node }) => node?.key)).size,
-    rolledBack: own.flatMap(({ kind, node }) => (kind === 'regression' && node ? [node.name] : []))
+    isRolledBack: own.some(({ kind }) => kind === 'regression')
   }
-}
-
-function hasOutage({ problems = [], release }: ObservedRollout): boolean {
-  return presentOutage({ problems, release }) !== undefined
 }
 
 /** A failure that may be an outage, or a fault of the machine, is not the release's. */
 export function isBlamed(rollout: ObservedRollout): boolean {
-  const { outcome, view, release } = rollout
+  const { outcome, view, release, problems = [] } = rollout
   if (outcome === 'halted' || view.phase === 'halted') return true
   const isCertain = (node: NodeRow): boolean =>
     blamesTarget(node) && node.faults?.unexplained?.release !== release
-  return !hasOutage(rollout) && failedNodes(rollout).some(isCertain)
+  return presentOutage({ problems, release }) === undefined && failedNodes(rollout).some(isCertain)
 }
 
 /** Why an open rollout is behind, if that says more than its state. */
 export function delayOf(
   rollout: ObservedRollout,
-  state: RolloutState
+  state: RolloutState,
+  outlook: Outlook | null
 ): NonNullable<RolloutSummary['delay']> | null {
-  if (!['filling', 'baking', 'hold', 'failing'].includes(state) || rollout.isSuspended) return null
-  if (state !== 'failing' && awaitsPlannedSwitch(rollout)) return 'planned'
-  if (hasOutage(rollout)) return 'outage'
+  if (!isAdvancing(rollout, state)) return null
+  if (isPlanned(rollout, state)) return 'planned'
+  if (outlook?.cause === 'outage') return 'outage'
   const { problems = [], release } = rollout
-  const hasLeft = state === 'failing' || troubleWith(rollout).rolledBack.length > 0
-  const doesHarm = problems.some((one) => one.release === release && one.severity === 'critical')
+  const own = problems.filter((one) => one.release === release)
+  const hasLeft = state === 'failing' || troubleWith(rollout).isRolledBack
+  const doesHarm = own.some(
+    ({ severity, kind, explainedBy }) =>
+      severity === 'critical' && (explainedBy ?? kind) !== 'outage'
+  )
   // A failure that only the evidence shows may be final.
-  const isOpen = problems.some((one) => one.release === release) || isTriedAgain(rollout)
-  return hasLeft && isOpen && !doesHarm && !failedNodes(rollout).some(blamesTarget)
-    ? 'retrying'
-    : null
+  const isOpen = own.length > 0 || isTriedAgain(rollout)
+  const isBlaming = failedNodes(rollout).some(blamesTarget)
+  return hasLeft && isOpen && !doesHarm && !isBlaming ? 'retrying' : null
+}
+
+function isAdvancing({ isSuspended = false }: ObservedRollout, state: RolloutState): boolean {
+  return ['filling', 'baking', 'hold', 'failing'].includes(state) && !isSuspended
+}
+
+export function isPlanned(rollout: ObservedRollout, state: RolloutState): boolean {
+  return isAdvancing(rollout, state) && state !== 'failing' && awaitsPlannedSwitch(rollout)
 }
 
 function isTriedAgain({ nodes, release }: ObservedRollout): boolean {
@@ -269,20 +266,17 @@ function isInstalling({ state, target }: NodeRow, release: string): boolean {
 }
 
 /** A node known only from the census may have been revoked and replaced since. */
-function lacksMembers({ isFirst, nodes }: ObservedRollout): boolean {
+export function lacksMembers({ isFirst, nodes }: ObservedRollout): boolean {
   const hasReports = nodes.some(({ state }) => state !== 'unknown')
   return !isFirst && hasReports && !nodes.some(({ member }) => member)
 }
 
-/** Conditions that neither time nor the node's turn will change. */
-const lastingConditions = new Set(['platform', 'requirements', 'dead-end', 'policy', 'selector'])
-
-function isUnable({ state, target, reason }: NodeRow, release: string): boolean {
+function isUnable(node: NodeRow, release: string): boolean {
+  const { state, target, reason } = node
   if (target !== release) return false
   // A node that the selector excludes has nothing to wait for.
   if (state === 'running') return true
-  if (state === 'failed') return reason?.kind === 'host-fault'
-  return state === 'waiting' && lastingConditions.has(reason?.code ?? '')
+  return state === 'failed' ? reason?.kind === 'host-fault' : lacksCondition(node)
 }
 
 /**
@@ -321,199 +315,12 @@ export function haltEvidence(view: RolloutView, shadows: ApprovalsView['shadows'
   const baseline = view.small ? '' : ` against ${pluralize(view.controls, 'baseline node')}`
   const nodes = pluralize(view.canaries, 'canary', 'canaries') + baseline
   if (view.failures > 0) return `${pluralize(view.failures, 'failure')} in ${nodes}`
-  if (shadows !== null && shadows.failed > 0) return pluralize(shadows.failed, 'failed shadow run')
+  if (shadows !== null && shadows.failed > 0)
+    return `${pluralize(shadows.failed, 'failed test')} without traffic`
   const lost = waitOfKind(view.waits, 'lost')
   if (lost !== undefined)
     return `${lost.nodes.count} canaries stopped answering after they installed it`
   if (view.canaries > 0 && !view.small) return `worse metrics in ${nodes}`
   if (view.canaries > 1 && view.good === 0) return `no result from ${nodes}`
   return 'its reports have not been received'
-}
-
-/** The verdict and its reasons. They quote nodes, so escape them for a terminal. */
-export function summarizeRollout(rollout: ObservedRollout, state: RolloutState): readonly Clause[] {
-  const { label, nodes, view, scale } = rollout
-  const { running, nodes: total } = adoption(rollout)
-  const isDown = isDownEverywhere(rollout)
-  const notServing = { ...countNotServing(rollout), ...(isDown && { down: 0 }) }
-  const share = `${scale > 1 ? 'about ' : ''}${describeShare(running, total, notServing)}`
-  const runs = isDown ? 'is installed, but not healthy,' : 'runs'
-  const remaining =
-    running === 0 ? null : `it ${isDown ? 'is still installed' : 'still runs'} on ${share}`
-  const failure = describeFailures(rollout)
-  const caveats = describeCaveats(rollout)
-  if (state === 'unknown') {
-    return verdict(
-      `The state of ${label} is unknown: ${rollout.peers === 0 ? noPeerText(rollout.isRefused) : 'no node answered'}`
-    )
-  }
-  if (state === 'aborted') return verdict(`${label} was aborted by its signers`, remaining)
-  if (state === 'halted') {
-    const cause =
-      failure === null ? `(${haltEvidence(view, rollout.shadows)})` : `after it ${failure}`
-    return verdict(`${label} was halted ${cause}`, remaining)
-  }
-  if (state === 'completed' && running === 0 && total > 0)
-    return verdict(`${label} has completed, but no node runs it now`)
-  if (state === 'completed')
-    return verdict(
-      `${label} is complete and ${runs} on ${share}`,
-      ...caveats,
-      describeUndecided(rollout)
-    )
-  if (isBlocked(rollout)) {
-    const others = rollout.rivals?.join(' and ') ?? ''
-    return verdict(
-      `${label} has the same number as ${others}, so nodes wait for a new release`,
-      remaining
-    )
-  }
-  if (state === 'failed') return verdict(`${label} ${failure ?? 'failed'}`)
-  if (nodes.length === 0) return verdict(`${label} is published, but no node has reported yet`)
-  if (state === 'rejected')
-    return verdict(
-      `${label} was rejected: ${describeWaits(view.waits)[0] ?? 'it lost its vote'}`,
-      remaining
-    )
-  if (lacksMembers(rollout)) {
-    return verdict(`${label} cannot advance because no member can report: nodes need an invite`)
-  }
-  const delay = delayOf(rollout, state)
-  if (delay === 'outage')
-    return verdict(`${label} waits for an outage to end, and ${runs} on ${share}`)
-  if (delay === 'planned') {
-    const text = `${label} waits for its planned switch, and ${runs} on ${share}`
-    return verdict(text, describePlannedWait(rollout))
-  }
-  const activity = delay === 'retrying' && !isTriedAgain(rollout) ? 'undecided' : (delay ?? state)
-  return [
-    ...verdict(`${label} ${activities[activity]} and ${runs} on ${share}`),
-    ...delayClauses(rollout, state, failure),
-    ...clauses('note', ...caveats)
-  ]
-}
-
-function clauses(kind: Clause['kind'], ...texts: readonly (string | null)[]): readonly Clause[] {
-  return texts.flatMap((text) => (text ? { kind, text } : []))
-}
-
-function verdict(text: string, ...notes: readonly (string | null)[]): readonly Clause[] {
-  return [{ kind: 'verdict', text }, ...clauses('note', ...notes)]
-}
-
-/** What an open rollout waits for. A node that has failed, or cannot run the release, says the most. */
-function delayClauses(
-  rollout: ObservedRollout,
-  state: RolloutState,
-  failure: string | null
-): readonly Clause[] {
-  const { waits, next } = rollout.view
-  const cause =
-    failure === null ? describeNodes('it cannot run on', blockingNodes(rollout)) : `it ${failure}`
-  if (cause !== null) return clauses('note', cause)
-  const own = clauses('note', describeWaits(waits).join('; '))
-  if (own.length > 0 && (rollout.isSuspended === true || state === 'failing')) return own
-  const held = state === 'hold' ? describeNodes('it waits for', heldNodes(rollout)) : null
-  const members = awaitedMembers(rollout)
-  const limited = members && `under handover.maxUnavailable, it waits for ${members}`
-  const retry = state === 'pending-halt' ? null : describeRetry(rollout)
-  const obstacle = held ?? retry ?? limited
-  const awaitedNodes = next?.kind === 'nodes' ? next : undefined
-  // Nodes that had withdrawn go on before their reports show that.
-  if (state === 'filling' && rollout.view.phase === 'stalled' && awaitedNodes?.action === 'recover')
-    return clauses('note', obstacle)
-  if (obstacle !== null || awaitedNodes === undefined)
-    return [...own, ...clauses('note', obstacle ?? (next && describeWait(next)))]
-  const isTurn = awaitedNodes.action === 'upgrade' || awaitedNodes.action === 'report'
-  const text = describeWait(awaitedNodes, (nodes) => listNodes(nodes, namedMax))
-  return [...own, ...clauses(isTurn ? 'awaited' : 'note', text)]
-}
-
-function isDownEverywhere({ nodes, release }: ObservedRollout): boolean {
-  const installed = nodes.filter((node) => node.release === release)
-  return (
-    installed.length > 0 &&
-    installed.every(({ state, faults }) => state === 'down' || faults?.app !== undefined)
-  )
-}
-
-const activities = {
-  waiting: 'has not started',
-  shadow: 'is being tested in shadow runs',
-  filling: 'is rolling out',
-  baking: 'is under observation',
-  installing: 'is being installed',
-  hold: 'is blocked',
-  failing: 'is failing',
-  retrying: 'is being tried again',
-  undecided: 'has no verdict yet',
-  'pending-halt': 'is about to be halted',
-  stalled: 'has stalled',
-  ended: 'was replaced',
-  'no rollout': 'is not being rolled out'
-} as const
-
-function describeUndecided({ isFirst, nodes, release }: ObservedRollout): string | null {
-  const names = isFirst ? [] : undecidedMembers(nodes, release).map(({ name }) => name)
-  if (names.length === 0) return null
-  return `whether it has failed on ${listFirst(names, namedMax)} is not decided yet`
-}
-
-function describeRetry(rollout: ObservedRollout): string | null {
-  const { rolledBack } = troubleWith(rollout)
-  return rolledBack.length === 0 ? null : `it did not pass on ${listFirst(rolledBack, namedMax)}`
-}
-
-/** The nodes that run the release without a clean measurement. */
-function describeCaveats({ nodes, release, view }: ObservedRollout): readonly (string | null)[] {
-  const describe = (code: string): string | null => {
-    const affected = nodes.filter((node) => node.release === release && node.reason?.code === code)
-    const [first] = affected
-    // The rollout's own reasons quote such a hold.
-    if (!first?.reason || (code === analysisCodes.hold && waitOfKind(view.waits, 'finding')))
-      return null
-    const more = affected.length === 1 ? '' : ` and ${pluralize(affected.length - 1, 'other node')}`
-    return `on ${first.name}${more}, ${first.reason.text}`
-  }
-  const upgraded = nodes.filter((node) => node.release === release)
-  const isUntested =
-    upgraded.some(({ faults }) => faults?.peerTest !== undefined) && !upgraded.some(isTestedByPeers)
-  const codes = [analysisCodes.hold, analysisCodes.unmeasured, analysisCodes.gaps]
-  return [isUntested ? 'no peer has tested it' : null, ...codes.map(describe)]
-}
-
-function describeFailures(rollout: ObservedRollout): string | null {
-  const failed = failedNodes(rollout)
-  const blaming = failed.filter(blamesTarget)
-  const [first, ...others] =
-    blaming.length > 0
-      ? blaming
-      : failed.toSorted((a, b) => Number(isWorkingAgain(a)) - Number(isWorkingAgain(b)))
-  if (first === undefined) return null
-  const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'other node')}`
-  if (failed.every(isWorkingAgain)) return `${failureLead(first)} ${first.name}${more}`
-  const cause = first.reason === null ? '' : `: ${describeReason(first.reason)}`
-  // A version without a single success has no figures that explain its failure.
-  const isUnserved = first.rates?.new.p95Ms === null && first.rates.new.errors === 0
-  const rates = first.rates === null || isUnserved ? '' : `; ${describeRates(first.rates)}`
-  return `${failureLead(first)} ${first.name}${more}${cause}${rates}`
-}
-
-function isWorkingAgain(node: NodeRow): boolean {
-  return node.reason?.code === 'TAKE_BACK_FAILED' && hasRecovered(node)
-}
-
-/** Follows the name of a release, and precedes that of a node whose state is `failed`. */
-export function failureLead(node: NodeRow): string {
-  if (blamesTarget(node)) return 'failed on'
-  if (isWorkingAgain(node)) return 'is not blamed, and the app works again on'
-  return node.reason?.kind === 'host-fault' ? 'cannot run on' : 'is not blamed, but is stuck on'
-}
-
-function describeNodes(lead: string, nodes: readonly NodeRow[]): string | null {
-  const first = nodes.find(({ reason }) => reason !== null) ?? nodes[0]
-  if (first === undefined) return null
-  const more = nodes.length === 1 ? '' : ` and ${pluralize(nodes.length - 1, 'other node')}`
-  const cause = first.reason === null ? '' : `: ${describeReason(first.reason)}`
-  return `${lead} ${first.name}${more}${cause}`
 }

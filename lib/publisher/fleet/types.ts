@@ -111,8 +111,8 @@ export type FollowerSummary = {
 }
 
 /**
- * A part of a rollout's summary. The `verdict` comes first. `awaited` names the nodes whose turn it is,
- * and `advice` has the commands that end the rollout.
+ * A part of a rollout's summary. The `verdict` comes first, and a `note` says what was not checked. The
+ * outlook comes last: as `advice` if the rollout needs a person, and otherwise as `awaited`.
  */
 export type Clause = {
   readonly kind: 'verdict' | 'awaited' | 'advice' | 'note'

@@ -15,6 +15,7 @@ import { networkFlags } from '../platforms/signer.ts'
 import { dailyDownloads } from './debian.ts'
 import { clientAddress, Clients, domain, writeGitea } from './gitea.ts'
 import { Container } from './machine.ts'
+import { stateSentence } from '../../../lib/publisher/dashboard/page/wording.ts'
 
 const withKey = '--yes --passphrase-fd 3 3<passphrase'
 const install = 'apt-get install --yes --no-install-recommends ./upswell.deb'
@@ -103,7 +104,7 @@ class Fleet {
       )
       const shown = await page.getByRole('status').first().innerText()
       assert.match(shown, summary)
-      assert.equal(shown, rollouts[0]?.summary)
+      assert.equal(shown, stateSentence(rollouts[0]!))
     }, this.#context.log)
     await page.screenshot({ path: join(this.#context.folder, `${step}.png`), fullPage: true })
   }

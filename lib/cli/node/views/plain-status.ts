@@ -28,8 +28,6 @@ const upgradeSteps: Readonly<Record<string, string>> = {
   back: 'rolling back'
 }
 
-const toldCauses = new Set(['failed', 'lost', 'question', 'unpassed'])
-
 /** Keeps the second column in place while rows come and go. */
 const nameWidth = 10
 
@@ -61,13 +59,8 @@ export function formatPlainStatus(view: NodeStatus, nowMs: number): readonly str
   const quarantine = view.quarantine.filter(({ release }) =>
     [rollout?.release ?? release, running?.release ?? release, next?.release].includes(release)
   )
-  // These reasons would repeat the outlook, with its commands in another order.
-  const isTold = view.outlook?.needsPerson === true && toldCauses.has(view.outlook.cause)
-  const shown = {
-    ...view,
-    quarantine,
-    rollout: rollout && isTold ? { ...rollout, reasons: [] } : rollout
-  }
+  // The outlook says what the rollout waits for.
+  const shown = { ...view, quarantine, rollout: rollout && { ...rollout, reasons: [] } }
   let section = ''
   const rows = statusRows(shown, nowMs).flatMap(([name, text]) => {
     section = name || section

@@ -9,7 +9,7 @@ import type {
   RollbackView,
   EraView
 } from '../../../daemon/node/views/views.ts'
-import { pluralize, escapeText, formatTable, clauseLines } from '../../../core/base/format-text.ts'
+import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration, formatAge, formatShare } from '../../../core/base/quantities.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
@@ -225,8 +225,8 @@ function approvalRows({ shadows, votes, endorsement }: Partial<ApprovalsView>) {
 
 /** The analysis learns of a rollback only when that has ended. */
 function analysisRows({ state, analysis }: NodeStatus): Row[] {
-  if (state === 'back' && analysis?.state === 'regressed') return []
-  return namedRows('analysis', clauseLines(analysis?.text).map(escapeText))
+  if (analysis === undefined || (state === 'back' && analysis.state === 'regressed')) return []
+  return [['analysis', escapeText(analysis.text)]]
 }
 
 /** Explains a restart requested by the rollout plan, so that it is not mistaken for a crash. */

@@ -1,16 +1,6 @@
-import {
-  clauseLines,
-  escapeText,
-  formatTable,
-  listFirst,
-  pluralize
-} from '../../../core/base/format-text.ts'
+import { escapeText, formatTable, listFirst, pluralize } from '../../../core/base/format-text.ts'
 import { describeTrial } from '../../../core/problems/variable-changes.ts'
-import {
-  shownClauses,
-  shownProcessName,
-  withoutQuarantineCode
-} from '../../../publisher/dashboard/page/wording.ts'
+import { shownProcessName } from '../../../publisher/dashboard/page/wording.ts'
 import { describeShare, countedNodes } from '../../../publisher/fleet/rollout-state.ts'
 import { takeSnapshot } from '../../../publisher/fleet/snapshot.ts'
 import type { FleetSnapshot, RolloutSummary } from '../../../publisher/fleet/types.ts'
@@ -92,16 +82,13 @@ function channelRows(
   const place = isAdvancing && stage > 0 ? [`stage ${stage} of ${stages.length}`] : []
   const progress = left === null ? place : [...place, left]
   const trouble = rollout.troubled ? [`problems on ${pluralize(rollout.troubled, 'node')}`] : []
-  rows.push([
-    'rollout',
-    `${nameOf(rollout)}  ${[stateName(shownState), ...trouble, ...progress].join(', ')}`
-  ])
   const isSettled = state === 'completed' && inService?.release === rollout.release
-  const clauses = shownClauses(rollout, problems).filter(
-    ({ kind }) => !isSettled || kind !== 'verdict'
-  )
-  for (const line of clauses.flatMap(({ text }) => clauseLines(withoutQuarantineCode(text))))
-    rows.push(['', escapeText(line)])
+  const isShown = !isSettled && (rollout.running > 0 || state === 'completed')
+  const reach = isShown ? [`on ${describeShare(rollout.running, nodes, rollout)}`] : []
+  const parts = [stateName(shownState), ...reach, ...trouble, ...progress]
+  rows.push(['rollout', `${nameOf(rollout)}  ${parts.join(', ')}`])
+  for (const { kind, text } of rollout.clauses)
+    if (kind === 'note') rows.push(['', escapeText(text)])
   if (rollout.awaited !== undefined) rows.push(['', escapeText(rollout.awaited)])
   const isListed = problems.some(
     ({ kind, release }) => kind === 'failed' && release === rollout.release

@@ -23,7 +23,6 @@ import {
   rolloutData,
   haltReason,
   rolloutLines,
-  withoutRepeats,
   freshnessData,
   freshnessLine,
   type HaltedRollout
@@ -109,10 +108,9 @@ class StatusPrinter {
     const beacons = observer.freshness()
     const trust = this.#home.authority.trustState.trust?.body ?? null
     const problems = problemsOf(rows, trustFacts(this.#home.authority.trustState, list.atMs))
-    const linesOf = (row: ChannelStatus): readonly string[] => rolloutLines(this.#context, row)
-    const lines = rows.map((row) => linesOf(out.options.json ? row : withoutRepeats(row, problems)))
-    const causes = rows.map(({ progress }) => progress.outlook?.cause)
-    const text = [list.peers > 0, ...causes, ...lines.flat()].join('\n')
+    const lines = rows.map((row) => rolloutLines(this.#context, row))
+    const summaries = rows.map(({ summary }) => summary)
+    const text = [list.peers > 0, ...summaries, ...lines.flat()].join('\n')
     const next = rows
       .filter(isOpenHalt)
       .map((row) => out.completeHints(`next: ${abortCommand(row)}`))
@@ -126,7 +124,7 @@ class StatusPrinter {
       let isNew = rows.length === 0
       for (const [index, row] of rows.entries()) {
         const own = lines[index] ?? []
-        if (!this.#changes.isNew(row, linesOf) && !out.options.json) continue
+        if (!this.#changes.isNew(row) && !out.options.json) continue
         isNew = true
         out.result('rollout', rolloutData(row), own)
         if (isOpenHalt(row) && !this.#canPrompt()) out.note(`next: ${abortCommand(row)}`)
@@ -177,10 +175,9 @@ export async function offerAbort(
   if (!hasTerminal(context)) return
   const { out } = context
   const { trustState } = authority
-  const { release, view } = row
+  const { release } = row
   const subject = `release ${out.id(release.id)} "${escapeText(release.body.label)}"`
-  const reasons = view.reasons.length === 0 ? '' : ` (${escapeText(view.reasons.join('; '))})`
-  out.note(`${subject} of ${release.body.channel} is ${haltReason(row)}${reasons}`)
+  out.note(`${subject} of ${release.body.channel} is ${haltReason(row)}`)
   if (!(await context.confirm('draft an abort and sign it?'))) {
     out.note(`later: ${abortCommand(row)}`)
     return

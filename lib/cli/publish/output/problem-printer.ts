@@ -5,6 +5,9 @@ import { problemId, type Problem } from '../../../core/problems/types.ts'
 import type { KnownNodes } from '../../../publisher/dashboard/page/wording.ts'
 import type { Output } from '../../shared/output.ts'
 import { problemLines, remedyId } from '../../shared/problem-rows.ts'
+import type { NodeRow } from '../../../publisher/fleet/types.ts'
+
+type Fleet = KnownNodes & { readonly atMs?: number }
 
 /** A share of failed requests is printed again once it has changed by this factor and by this much. */
 const muchChange = { factor: 2, share: 0.05 }
@@ -25,6 +28,8 @@ export class ProblemPrinter {
   #errorsMs: number | null = null
   /** The steps of failures that the text has had since there was last no problem. */
   readonly #failureSteps = new Set<string>()
+  /** The keys of the nodes that have had a problem since the log last said that none is left. */
+  readonly #troubled = new Set<string>()
   /** The commands of the current problems, which the log already has. */
   #remedies = new Set<string>()
 
@@ -45,16 +50,12 @@ export class ProblemPrinter {
   }
 
   /** With `--json`, every change prints the whole list. `offered` are the ids of commands to leave out. */
-  print(
-    problems: readonly Problem[],
-    fleet?: KnownNodes & { readonly atMs?: number },
-    offered: Iterable<string> = []
-  ): void {
+  print(problems: readonly Problem[], fleet?: Fleet, offered: Iterable<string> = []): void {
     const before = this.#printed
     const changed = problems.filter((problem) => this.#hasChangedMuch(problem))
     const added = problems.filter((problem) => !before.has(identify(problem)))
     this.#printed = new Set(problems.map(identify))
-    const isEnd = this.#isEnd(problems, fleet?.atMs)
+    const isEnd = this.#isEnd(problems, fleet)
     if (added.length + changed.length === 0 && this.#printed.size === before.size) {
       if (isEnd && !this.#out.options.json) this.#out.result('problems', { problems }, endText)
       return
@@ -80,12 +81,18 @@ export class ProblemPrinter {
     )
   }
 
-  /** Whether to say now that no problem is left. */
-  #isEnd(problems: readonly Problem[], nowMs = Infinity): boolean {
+  /** Whether to say now that no problem is left. The problems of a node that is silent may last. */
+  #isEnd(problems: readonly Problem[], fleet: Fleet | undefined): boolean {
+    const { atMs: nowMs = Infinity, nodes = [] } = fleet ?? {}
+    for (const { node } of problems) if (node !== null) this.#troubled.add(node.key)
     const hasErrors = problems.some(({ kind }) => recurring.has(kind)) && nowMs < Infinity
     if (problems.length > 0) this.#errorsMs = hasErrors ? nowMs : (this.#errorsMs ?? -Infinity)
     if (problems.length > 0 || this.#errorsMs === null || nowMs < this.#errorsMs + calmMs)
       return false
+    const isUnheard = ({ key, state, revoked }: NodeRow): boolean =>
+      this.#troubled.has(key) && revoked !== true && (state === 'offline' || state === 'unknown')
+    if (nodes.some(isUnheard)) return false
+    this.#troubled.clear()
     this.#errorsMs = null
     return true
   }

@@ -1,7 +1,6 @@
 /** Formats rollout and beacon status for `watch`. */
 import { DAY } from '../../../core/base/units.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
-import type { Problem } from '../../../core/problems/types.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
@@ -9,11 +8,7 @@ import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import type { ChannelStatus, BeaconStatus } from '../../../publisher/fleet/rollout-observer.ts'
-import {
-  joinClauses,
-  shownClauses,
-  withoutQuarantineCode
-} from '../../../publisher/dashboard/page/wording.ts'
+import { stateSentence } from '../../../publisher/dashboard/page/wording.ts'
 import { haltEvidence } from '../../../publisher/fleet/rollout-state.ts'
 import { successText } from '../../shared/success-text.ts'
 import { planSummary } from './plan.ts'
@@ -99,19 +94,13 @@ export function haltReason({ view, approvals }: HaltedRollout): string {
   return `halted: ${haltEvidence(view, approvals.shadows)}`
 }
 
-/** The rollout without what its outlook and these problems say above it. */
-export function withoutRepeats(row: ChannelStatus, problems: readonly Problem[]): ChannelStatus {
-  const clauses = shownClauses(row.progress, problems)
-  return { ...row, summary: joinClauses(clauses), progress: { ...row.progress, clauses } }
-}
-
 /** Formats a rollout as one line, plus lines for its verdict, votes, brakes and disputes. */
 export function rolloutLines(context: CommandContext, row: ChannelStatus): readonly string[] {
   const { out } = context
   const { channel, release, view, nodes, running, state } = row
   const title = `${channel}  ${out.id(release.id)}  "${escapeText(release.body.label)}"`
   const details = [
-    `  ${out.completeHints(escapeText(withoutQuarantineCode(row.summary)))}`,
+    `  ${escapeText(stateSentence(row.progress))}`,
     ...approvalLines(row.approvals),
     ...blockerLines(context, row)
   ]
@@ -144,9 +133,7 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
   if (row.attestNeed > 0) {
     parts.push(`${organisationsOf(row).length} of ${row.attestNeed} organisations attest`)
   }
-  const waits = escapeText(describeWaits(view.waits).join('; '))
-  const reasons = isPlanned || waits === '' ? '' : `  (${waits})`
-  return [parts.join('  ') + reasons, ...details]
+  return [parts.join('  '), ...details]
 }
 
 /** Shows any shadow results, votes and endorsement. */

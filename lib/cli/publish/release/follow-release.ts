@@ -2,10 +2,7 @@
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND, MINUTE } from '../../../core/base/units.ts'
-import {
-  shownProcessName,
-  withoutQuarantineCode
-} from '../../../publisher/dashboard/page/wording.ts'
+import { shownProcessName } from '../../../publisher/dashboard/page/wording.ts'
 import { requireRelease } from '../../../publisher/drafts/release.ts'
 import { draftFromStatement, draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
@@ -21,10 +18,9 @@ import { isLockWanted } from '../../../publisher/home/home-locks.ts'
 import { releaseOf } from '../../../publisher/operations/propose.ts'
 import { equal, toHex } from '../../../core/base/bytes.ts'
 import type { Problem } from '../../../core/problems/types.ts'
-import { describeReason } from '../../../core/records/describe-reason.ts'
 import type { NodeList, NodeRow, RolloutSummary } from '../../../publisher/fleet/types.ts'
 import { combineChecks, endChecks } from '../../../publisher/fleet/node-rows.ts'
-import { countedNodes, failureLead } from '../../../publisher/fleet/rollout-state.ts'
+import { countedNodes } from '../../../publisher/fleet/rollout-state.ts'
 import { problemsOf } from '../../../publisher/fleet/snapshot.ts'
 import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
 import { RolloutObserver, type ChannelStatus } from '../../../publisher/fleet/rollout-observer.ts'
@@ -44,7 +40,7 @@ import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine, followerLines } from '../output/nodes.ts'
 import { timeLeftText } from '../output/plan.ts'
 import { OutlookPrinter } from '../output/outlook-printer.ts'
-import { rolloutData, rolloutLines, withoutRepeats } from '../output/rollout.ts'
+import { rolloutData, rolloutLines } from '../output/rollout.ts'
 import { expectsFailureReports, firstFailurePrinter } from './first-failure.ts'
 import {
   copyingEndsMs,
@@ -66,7 +62,6 @@ const ROLLBACK_MS = 15 * SECOND
 const CONNECT_MS = 15 * SECOND
 /** Time for the first status report, before nodes are listed from the census alone. */
 const STATUS_MS = 3 * SECOND
-const FAILURES_SHOWN = 10
 
 export interface FollowedRelease {
   readonly draft: Draft
@@ -315,28 +310,28 @@ function findHalt(
 }
 
 /**
- * Shows the fleet's problems and the channel's state: in place on a terminal, and otherwise when it changes. Prints each
- * node's failure once.
+ * Shows the fleet's problems and the channel's state: in place on a terminal, and otherwise when it changes.
  */
 class ReleaseProgress {
   /** What has judged each process. It is kept when the nodes leave the release. */
   processes: NonNullable<RolloutSummary['processes']> = []
+  /** The nodes on which the release has failed, in the order in which that became known. */
+  readonly failedNodes: NodeRow[] = []
   readonly #context: CommandContext
   readonly #session: PeerSession
   readonly #release: KnownRelease
   readonly #origin: ReleaseOrigin
   readonly #observer: RolloutObserver
-  readonly #failed = new Map<string, NodeRow>()
   readonly #changes = new ChangeFilter()
   readonly #lead: OutlookPrinter
   #printed = ''
+  #ownText: string | null = null
   #blocking: KnownRelease | null = null
   /** The status that a terminal shows in place. */
   #live: readonly string[] = []
   #isCopied = false
-  #wasFailing = false
   #followers: readonly string[] = []
-  readonly #failedFollowers = new Set<string>()
+  readonly #reported = new Set<string>()
 
   constructor(
     context: CommandContext,
@@ -382,7 +377,7 @@ class ReleaseProgress {
       this.#printQueue(blocking)
       const problems = problemsOf(channels, trustFacts(authority.trustState, list.atMs))
       this.#printStatus(status, list, this.#ownLine(status, verdict, blocking), problems)
-      this.#printFailures(status, problems)
+      this.#noteFailures(status)
     }
     await recordFailures(publisher, authority.trustState, this.#observer, [status])
     return verdict
@@ -398,11 +393,6 @@ class ReleaseProgress {
         `${releaseName(release)} works so far, but --timeout has cut the watching of its first install short`
       )
     return verdict
-  }
-
-  /** The nodes on which the release has failed, in the order in which that became known. */
-  get failedNodes(): readonly NodeRow[] {
-    return [...this.#failed.values()]
   }
 
   /** Whether another machine has been seen with the release's files. */
@@ -465,10 +455,7 @@ class ReleaseProgress {
   ): void {
     const { out } = this.#context
     // The first line holds counters that change with every report.
-    const linesOf = (row: ChannelStatus): readonly string[] =>
-      ownLine === null ? rolloutLines(this.#context, row).slice(1) : [`  ${ownLine}`]
-    const shown = withoutRepeats(status, problems)
-    const lines = linesOf(shown)
+    const lines = ownLine === null ? rolloutLines(this.#context, status).slice(1) : [`  ${ownLine}`]
     const lead = { problems, rollouts: ownLine === null ? [status.progress] : [], fleet: list }
     const left = ownLine === null ? this.#timeLeft(status) : null
     const { awaited } = status.progress
@@ -487,20 +474,13 @@ class ReleaseProgress {
     this.#lead.print(lead)
     if (evidence.length > 0 && !out.options.json && this.#changes.isProgressDue(list.atMs))
       out.note(`${evidence.join('')}${left === null ? '' : `; ${left}`}`)
-    const text = [
-      status.state,
-      status.view.failures,
-      status.progress.outlook?.cause,
-      ...(out.options.json ? linesOf(status) : lines)
-    ].join()
-    const isNew = this.#changes.isNew(shown, linesOf) || out.options.json
+    const { state, summary, view } = status
+    const text = out.options.json ? [state, view.failures, summary, ...lines].join() : lines.join()
+    const isNew = this.#changes.isNew(status) || ownLine !== this.#ownText || out.options.json
     if (!isNew || text === this.#printed) return
     this.#printed = text
-    // Between a first failure and the verdict, the problems tell each step.
-    const isFailing = status.state === 'failing' || status.state === 'pending-halt'
-    const isTold = isFailing && this.#wasFailing && ownLine === null && problems.length > 0
-    this.#wasFailing = isFailing
-    out.result('rollout', rolloutData(status), isTold ? null : lines)
+    this.#ownText = ownLine
+    out.result('rollout', rolloutData(status), lines)
   }
 
   /** The estimate is that of the channel's rollout, which a queued release only follows. */
@@ -510,28 +490,18 @@ class ReleaseProgress {
     return `${releaseName(release)}: ${left}; only then does ${releaseName(this.#release)} start`
   }
 
-  #printFailures(status: ChannelStatus, problems: readonly Problem[]): void {
-    const { out } = this.#context
+  /** People read of failures in the list of problems. */
+  #noteFailures({ nodeRows }: ChannelStatus): void {
     const id = toZ32(this.#release.id)
-    const hasMembers = status.nodeRows.some(({ member }) => member)
-    for (const row of status.nodeRows) {
+    const hasMembers = nodeRows.some(({ member }) => member)
+    for (const row of nodeRows) {
       const { key, name, state, target, detail, reason } = row
-      if (state !== 'failed' || target !== id || this.#failed.has(key)) continue
-      const code = reason?.code ?? null
-      if (row.follower === true && hasMembers) {
-        if (!this.#failedFollowers.has(key))
-          out.result('node-failed', { key, name, detail, code, follower: true }, null)
-        this.#failedFollowers.add(key)
-        continue
-      }
-      const { size } = this.#failed.set(key, row)
-      const isListed = problems.some((one) => one.kind === 'failed' && one.node?.key === key)
-      const text =
-        size > FAILURES_SHOWN || isListed || status.progress.delay === 'outage'
-          ? null
-          : `  ${failureLead(row)} ${escapeText(name)}: ${escapeText(withoutQuarantineCode(reason === null ? detail : describeReason(reason)))}`
-      out.result('node-failed', { key, name, detail, code }, text)
-      if (size === FAILURES_SHOWN + 1) out.note('more nodes failed: see ota-publish nodes')
+      if (state !== 'failed' || target !== id || this.#reported.has(key)) continue
+      this.#reported.add(key)
+      const follower = row.follower === true && hasMembers
+      if (!follower) this.failedNodes.push(row)
+      const data = { key, name, detail, code: reason?.code ?? null, ...(follower && { follower }) }
+      this.#context.out.result('node-failed', data, null)
     }
   }
 }

@@ -72,7 +72,7 @@ export function describeWait(wait: Wait, list = listNodes): string {
     case 'safe-step':
       return 'too few reports to be sure of the next step'
     case 'required-shadow':
-      return 'no node passed the required shadow run'
+      return 'no node has passed the required test without traffic'
     case 'required-measurements':
       return 'required measurements are overdue'
     case 'unpassed':
@@ -90,13 +90,13 @@ export function describeWait(wait: Wait, list = listNodes): string {
       return `${canaries.have} of ${canaries.need} canaries and ${baseline.have} of ${baseline.need} baseline nodes report`
     }
     case 'last-reports':
-      return `${wait.have} of ${wait.need} reports at the last checkpoint of the bake`
+      return `${wait.have} of ${wait.need} canaries have given their last result`
     case 'passes':
-      return `${wait.have} of the ${wait.need} installations that stage ${wait.stage} needs have passed`
+      return `${wait.have} of the ${wait.need} installations that step ${wait.stage} needs have passed`
     case 'more-results':
       return `waiting for more results, because ${wait.bad} of the first ones are bad`
     case 'unfilled':
-      return `stage ${wait.stage} did not fill in time`
+      return `too few nodes have installed it in step ${wait.stage}`
     case 'shrunk-fleet':
       return `the fleet has shrunk from ${wait.before} to ${wait.now} nodes`
     case 'nodes':

@@ -171,7 +171,10 @@ export class AnalysisController {
   /** Set while the node asks the signers about its release, or about variables on trial, or keeps a release despite a reading. */
   get fault(): Pick<NodeFaults, 'finding'> {
     const ofVariables = this.#trials.question
-    const question = ofVariables ?? this.#store.canary.attempt?.analysis.question
+    const { attempt } = this.#store.canary
+    // A finding names no release, so its readers take it for one about the installed release.
+    const isInstalled = attempt?.release === this.#deps.executor.state.pointer?.release
+    const question = ofVariables ?? (isInstalled ? attempt?.analysis.question : null)
     if (question?.isGuess !== true) return this.#readingFault()
     return {
       finding: { state: ofVariables ? 'variables' : 'question', text: describeQuestion(question) }

@@ -3,7 +3,7 @@ import type { Problem } from '../../../core/problems/types.ts'
 import type { FleetSnapshot, RolloutSummary } from '../../fleet/types.ts'
 import { el } from './elements.ts'
 import { formatCount } from './format.ts'
-import { distinctProblems, withNodeName, withoutQuarantineCode } from './wording.ts'
+import { distinctProblems, withNodeName } from './wording.ts'
 
 const shownMax = 5
 
@@ -72,7 +72,7 @@ function item(problem: Problem, fleet: FleetSnapshot): ComponentChild {
       '',
       fleet.rollouts.length > 1 && channel !== null && el('span', 'label', channel),
       node && el('strong', '', `${node.name}: `),
-      withoutQuarantineCode(text)
+      text
     ),
     el(
       'p',

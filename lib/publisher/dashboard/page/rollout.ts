@@ -10,7 +10,7 @@ import type {
 } from '../../fleet/types.ts'
 import { badge, el, toneOf, card, placeholder, table } from './elements.ts'
 import { formatSpan, formatCount, formatDate } from './format.ts'
-import { joinClauses, shownClauses, shownProcessName, withoutQuarantineCode } from './wording.ts'
+import { shownProcessName, stateSentence } from './wording.ts'
 
 /** A release that is in trouble does not look as if it were rolling out normally. */
 export function shownState({ state, troubled = 0, delay }: RolloutSummary): string {
@@ -21,7 +21,6 @@ export function shownState({ state, troubled = 0, delay }: RolloutSummary): stri
 /** The verdict, key figures and stages of a channel's current release. */
 export function rolloutCard(rollout: RolloutSummary, fleet: DashboardData): ComponentChild {
   const { channel, release, label, stages } = rollout
-  const summary = joinClauses(shownClauses(rollout, fleet.problems))
   const heldBack =
     Object.entries(fleet.heldBack ?? {}).find(([name]) => name === channel)?.[1] ?? []
   const state = shownState(rollout)
@@ -37,7 +36,7 @@ export function rolloutCard(rollout: RolloutSummary, fleet: DashboardData): Comp
     'section',
     { class: `card rollout ${toneOf(state)}`, 'aria-label': 'Rollout' },
     el('header', '', heading, isKnown && figures(rollout)),
-    h('p', { class: 'verdict', role: 'status' }, withoutQuarantineCode(summary)),
+    h('p', { class: 'verdict', role: 'status' }, stateSentence(rollout)),
     rollout.awaited !== undefined && el('p', 'muted', rollout.awaited),
     isKnown &&
       stages.length > 0 &&

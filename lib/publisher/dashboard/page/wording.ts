@@ -27,38 +27,21 @@ export function distinctProblems(problems: readonly Problem[]): readonly Problem
   return problems.filter(({ explainedBy }) => explainedBy === undefined)
 }
 
-/**
- * The clauses that add to what stands above them. The outlook has the commands, and the cause of a halt
- * is told by the outlook or by a problem.
- */
-export function shownClauses(
-  { clauses, outlook, state, label, release }: RolloutSummary,
-  problems: readonly Problem[]
-): readonly Clause[] {
-  if (outlook?.needsPerson !== true) return clauses
-  const isListed = distinctProblems(problems).some(
-    (one) => one.kind === 'failed' && one.release === release
-  )
-  const isTold = state === 'halted' && (isListed || outlook.cause === 'lost')
-  return clauses
-    .filter(({ kind }) => kind !== 'advice')
-    .map((one) =>
-      isTold && one.kind === 'verdict' ? { ...one, text: `${label} was halted` } : one
-    )
+/** The summary for a view that shows the outlook by itself. */
+export function stateSentence({ clauses }: Pick<RolloutSummary, 'clauses'>): string {
+  return joinClauses(clauses.filter(({ kind }) => kind === 'verdict' || kind === 'note'))
 }
 
 export function joinClauses(all: readonly Clause[]): string {
   return `${all.map(({ text }) => text).join('; ')}.`
 }
 
-/** That code says only that the node will not try the release again. Scripts look for it in JSON. */
-export function withoutQuarantineCode(text: string): string {
-  // oxlint-disable-next-line messages/no-matching -- It only hides a code from people.
-  return text.replaceAll(' (QUARANTINED)', '').replaceAll('(QUARANTINED, ', '(')
-}
-
-/** A node reports `upgrading` during its shadow run too, which can be long before its turn. */
-export function shownNodeState({ state, pace }: NodeRow): string {
+/**
+ * A node reports `upgrading` during its shadow run too, which can be long before its turn. It reports
+ * `held` also when its operator has rolled the release back.
+ */
+export function shownNodeState({ state, pace, reason }: NodeRow): string {
+  if (state === 'held' && reason?.code === 'operator') return 'rolled back'
   return state === 'upgrading' && pace?.awaits?.kind === 'shadow' ? 'testing' : state
 }
 
@@ -69,7 +52,7 @@ export function inviteNote(nodes: readonly NodeRow[]): string | null {
 }
 
 export function shownDetail(node: NodeRow, hasInviteNote: boolean): string {
-  return withoutQuarantineCode((hasInviteNote ? node.detailWithoutInvite : null) ?? node.detail)
+  return (hasInviteNote ? node.detailWithoutInvite : null) ?? node.detail
 }
 
 /** The process of `start` has the name `web`, even in a program that serves no requests. */

@@ -4,7 +4,7 @@
  * - `works`: a release is offered to every node only if the old version really is broken, and it is
  *   offered once that has long been so.
  * - `stale`: no alarm begins for requests that failed before a boot, or in an outage that has ended.
- *   A node that has recovered is not called stuck.
+ *   A node that has recovered is not called stuck, and an outage that was called over does not return.
  * - `undo`: the remedy undoes the change that the trouble has followed, and no other, and it helps.
  * - `trial`: both `status` commands name a variable on trial. No screen has a value.
  */
@@ -21,7 +21,7 @@ import type { WordsApp } from './words-app.ts'
 /** The longest reading that a node takes for the present, and the step of the simulated app. */
 const readingMs = 14 * SECOND
 /** A node has seen its probe pass and its requests succeed by then. */
-const recoveredMs = 35 * SECOND
+const recoveredMs = 20 * SECOND
 /** Both nodes have counted several windows by then. */
 const comparedMs = 150 * SECOND
 /** No trial of variables that work is shorter. */
@@ -44,6 +44,8 @@ export class EvidenceChecker {
   readonly #values = new Map<Server, { value: string | undefined; sinceMs: number }>()
   /** By screen, when it was last read, and the critical problems that it has ever had. */
   readonly #shown = new Map<string, { atMs: number; readonly ids: Set<string> }>()
+  /** By screen, when it last called the outage over. */
+  readonly #overMs = new Map<string, number>()
   #undone: { readonly screen: Screen; readonly atMs: number } | null = null
 
   constructor(world: SecretWorld, truthOf: (node: Server) => NodeTruth) {
@@ -74,6 +76,7 @@ export class EvidenceChecker {
     this.#checkWorks(screen)
     this.#checkStale(screen)
     this.#checkRecovered(screen)
+    this.#checkRelapse(screen)
     for (const problem of screen.problems) this.#checkUndo(screen, problem)
     this.#checkTrial(screen)
   }
@@ -161,6 +164,17 @@ export class EvidenceChecker {
     const claim = screen.lines.find((line) => /stuck on|the rollback failed/.test(line))
     if (claim !== undefined && (screen.node === null ? machines : [screen.node]).every(isWell))
       this.#world.fail('stale', screen, claim)
+  }
+
+  #checkRelapse(screen: Screen): void {
+    const { machines, network, isDown } = this.#world
+    const id = `${screen.command} ${screen.node?.name}`
+    const outage = screen.problems.find(({ kind, node }) => kind === 'outage' && node === null)
+    if (outage === undefined || isDown) return
+    if (outage.severity === 'warning') return void this.#overMs.set(id, network.nowMs)
+    const overMs = (this.#overMs.get(id) ?? -Infinity) - gossipMs
+    if (machines.every((node) => (this.#troubledMs.get(node) ?? 0) < overMs))
+      this.#world.fail('stale', screen, `it has returned: ${outage.text}`)
   }
 
   #checkUndo(screen: Screen, problem: Problem): void {

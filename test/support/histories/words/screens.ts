@@ -2,7 +2,7 @@
 import { formatPlainStatus } from '../../../../lib/cli/node/views/plain-status.ts'
 import { forOperator, withoutSignersAdvice } from '../../../../lib/cli/node/views/operator-hints.ts'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
-import { rolloutLines, withoutRepeats } from '../../../../lib/cli/publish/output/rollout.ts'
+import { rolloutLines } from '../../../../lib/cli/publish/output/rollout.ts'
 import { leadingRows } from '../../../../lib/cli/shared/outlook-rows.ts'
 import type { CommandContext } from '../../../../lib/cli/shared/program.ts'
 import { formatTable } from '../../../../lib/core/base/format-text.ts'
@@ -128,7 +128,7 @@ export class Screens {
     const waiting = [
       ...formatTable(leadingRows(problems, [row!.progress], { fleet })),
       // Only `watch` shows the first of these lines.
-      ...rolloutLines(plainOutput, withoutRepeats(row!, problems)).toReversed(),
+      ...rolloutLines(plainOutput, row!).toReversed(),
       ...(row!.progress.awaited === undefined ? [] : [row!.progress.awaited]),
       ...(verdict === null ? [] : [verdict.message])
     ]

@@ -38,10 +38,13 @@ test('an outage during a rollout is one problem, with the error and what follows
     reason: statusReason('TAKE_BACK_FAILED', 'the rollback failed'),
     faults: { unexplained: { release: 'two' }, outage: { ...refused, release: 'two' } }
   })
-  for (const canary of [stuck, failing('a', 'two')]) {
+  for (const [canary, next] of [
+    [stuck, 'will be tried again'],
+    [failing('a', 'two'), 'is still being judged']
+  ] as const) {
     const nodes = [canary, failing('b'), failing('c')]
     t.alike(shown(null, ...nodes), [
-      'PROBLEM  both 2.0.0 and the previous version fail on a, b, c, with "ECONNREFUSED, port 5432", as in an outage; 2.0.0 is not blamed, and will be tried again'
+      `PROBLEM  both 2.0.0 and the previous version fail on a, b, c, with "ECONNREFUSED, port 5432", as in an outage; 2.0.0 is not blamed, and ${next}`
     ])
     const rest = problemsOf(null, ...nodes).slice(1)
     t.alike(new Set(rest.map(({ node }) => node?.name)), new Set(['a', 'b', 'c']), 'for programs')

@@ -9,8 +9,8 @@ import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 
 type Changes = Partial<Omit<OutlookFacts, 'view'>> & Partial<OutlookFacts['view']>
 
-/** The outlook's text, followed by its commands. The problems are those of the nodes. */
-function say(changes: Changes): readonly string[] {
+/** The problems are those of the nodes. */
+function look(changes: Changes) {
   const { nodes = [makeRow('a')], stages = 0, state = 'filling' } = changes
   const view = {
     canaries: 0,
@@ -32,6 +32,12 @@ function say(changes: Changes): readonly string[] {
   const problems = listProblems({ channels: [channel] })
   const known = { channel: 'stable', release: 'two', label: 'v2', isPlanned: false, problems }
   const outlook = outlookOf({ ...known, ...changes, state, stages, nodes, view })
+  return { outlook, problems }
+}
+
+/** The outlook's text, followed by its commands. */
+function say(changes: Changes): readonly string[] {
+  const { outlook } = look(changes)
   return outlook === null ? [] : [outlook.text, ...outlook.remedies.map(({ command }) => command)]
 }
 
@@ -209,4 +215,57 @@ test('in an open network, every way out of a failure is offered', (t) => {
     'ota-publish widen two',
     'ota-publish resume two --exclude old --exclude a'
   ])
+})
+
+const question = { state: 'question', text: 'a new page fails' }
+
+test('a node that asks needs a person, also in its second attempt', (t) => {
+  const regression = { state: 'measuring', attempt: 2, finding: '' }
+  for (const faults of [{ finding: question }, { finding: question, regression }]) {
+    const { outlook, problems } = look({ nodes: [canary({ faults })], canaries: 1 })
+    t.alike([outlook?.needsPerson, outlook?.cause], [true, 'question'])
+    t.alike(
+      problems.map(({ kind }) => kind),
+      ['resources']
+    )
+  }
+})
+
+test('a finding is not about the version to which its node is rolling back', (t) => {
+  const leaving = makeRow('a', {
+    release: 'one',
+    state: 'rolling-back',
+    faults: { finding: question }
+  })
+  t.alike(look({ state: 'aborted', nodes: [leaving] }).problems, [])
+})
+
+const causeOf = (node: OutlookNode) => {
+  const { outlook, problems } = look({ nodes: [node], canaries: 1 })
+  const { severity, text = '' } = problems.find(({ kind }) => kind === 'outage') ?? {}
+  return [severity, outlook?.cause, text.includes('tried again')]
+}
+
+test('a rollout waits for an outage only if a node does', (t) => {
+  const shared = { release: 'two', isOngoing: true, awaitsVerdict: true }
+  const diagnosis = {
+    worksAgain: false,
+    isUnblamed: false,
+    shared,
+    risenRoute: null,
+    compared: null
+  }
+  t.alike(causeOf(canary({ faults: { diagnosis } })), ['critical', 'nodes', false])
+  t.alike(causeOf(makeRow('a', { faults: { diagnosis } })), ['critical', 'outage', true])
+})
+
+test('a wait without words of its own is quoted', (t) => {
+  t.alike(say({ state: 'hold', waits: [{ kind: 'established-pass' }] }), [
+    'v2 goes on by itself: it has to wait (only new nodes have reported success)'
+  ])
+  const overdue = { kind: 'overdue', nodes: named('a') } as const
+  t.is(
+    say({ state: 'stalled', canaries: 1, waits: [overdue] })[0],
+    'v2 needs a person: no result from a'
+  )
 })

@@ -13,6 +13,7 @@ import { webhookBody } from '../../../../lib/publisher/dashboard/webhook-formats
 import { findAwaited, RequestCounts } from '../../../../lib/publisher/fleet/awaited-evidence.ts'
 import { haltEvidence } from '../../../../lib/publisher/fleet/rollout-state.ts'
 import { makeFleet, makeProblem, makeRow } from '../../../support/publisher/dashboard/samples.ts'
+import { joinClauses } from '../../../../lib/publisher/dashboard/page/wording.ts'
 
 const abort = remedy('to end this rollout', { kind: 'abort', release: 'two' })
 const needed: Outlook = {
@@ -30,8 +31,11 @@ const failure: Problem = {
 
 function halted(...problems: readonly Problem[]) {
   const fleet = makeFleet('halted')
-  const summary = '2.0.0 was halted after it failed on a: THE CAUSE'
-  const clauses = [{ kind: 'verdict', text: summary }] as const
+  const clauses = [
+    { kind: 'verdict', text: '2.0.0 was halted' },
+    { kind: 'advice', text: 'THE CAUSE; abort' }
+  ] as const
+  const summary = joinClauses(clauses)
   const processes = [{ name: 'web', checks: ['probe'], text: 'a probe' }] as const
   const rollout = { ...fleet.rollouts[0]!, outlook: needed, summary, clauses, processes }
   return { ...fleet, problems, rollouts: [rollout] }
@@ -50,18 +54,17 @@ test('status has the outlook between critical problems and warnings', (t) => {
   ])
 })
 
-test('the cause of a halt is told once, with or without its problem', (t) => {
-  for (const fleet of [halted(failure), halted()]) {
-    const text = statusLines(fleet).join('\n')
-    t.alike([times(text, 'THE CAUSE'), times(text, 'abort'), times(text, 'a probe')], [1, 1, 0])
-    const event = currentEvents(fleet, fleet).find((one) => one.event === 'halted')!
-    t.is(event.outlook, needed)
-    const chat = JSON.parse(webhookBody('slack', event)).text as string
-    t.is(times(chat, 'THE CAUSE'), 1)
-    t.ok(
-      /: halted\. 2\.0\.0 needs a person: .*; to publish a fix: ota-publish release DIR/.test(chat)
-    )
-  }
+test('the cause of a halt is told once', (t) => {
+  const fleet = halted(failure)
+  const text = statusLines(fleet).join('\n')
+  t.alike([times(text, 'THE CAUSE'), times(text, 'abort'), times(text, 'a probe')], [1, 1, 0])
+  const event = currentEvents(fleet, fleet).find((one) => one.event === 'halted')!
+  t.is(event.outlook, needed)
+  const chat = JSON.parse(webhookBody('slack', event)).text as string
+  t.is(times(chat, 'THE CAUSE'), 1)
+  t.ok(
+    /: halted\. 2\.0\.0 needs a person: .*; to publish a fix: ota-publish release DIR/.test(chat)
+  )
 })
 
 test('lost canaries are the cause of their halt', (t) => {
@@ -73,23 +76,29 @@ test('lost canaries are the cause of their halt', (t) => {
   t.is(haltEvidence(view, null), 'no result from 2 canaries', 'once they are back')
 })
 
-test('a log gets the outlook when its cause changes', (t) => {
+test('a log gets the outlook when a new wait has lasted, or a person is needed', (t) => {
   const lines: string[] = []
   const stream = { write: (text: string) => lines.push(text.trim()) }
   const flags = { json: false, long: false, quiet: false, verbose: false, progress: true }
   const out = new Output(stream, stream, { program: 'test', ...flags })
   const printer = new OutlookPrinter(out, () => ({ releases: [] }))
-  for (const [cause, text] of [
-    ['nodes', 'first'],
-    ['nodes', 'another node'],
-    ['outage', 'outage'],
-    ['nodes', 'again']
+  for (const [seconds, cause, text] of [
+    [0, 'nodes', 'first'],
+    [20, 'nodes', 'another node'],
+    [25, 'verdict', 'brief'],
+    [30, 'outage', 'outage'],
+    [45, 'outage', 'outage'],
+    [46, 'failed', 'needed'],
+    [47, 'nodes', 'again']
   ] as const) {
-    const outlook = { needsPerson: false, cause, text, remedies: [] }
-    const rollouts = [{ channel: 'stable', outlook }]
-    printer.print({ problems: [], rollouts, fleet: makeFleet('filling') })
+    const outlook = { needsPerson: cause === 'failed', cause, text, remedies: [] }
+    const fleet = { ...makeFleet('filling'), atMs: seconds * 1_000 }
+    printer.print({ problems: [], rollouts: [{ channel: 'stable', outlook }], fleet })
   }
-  t.alike(lines, ['outlook  first', 'outlook  outage', 'outlook  again'])
+  t.alike(
+    lines,
+    ['first', 'outage', 'needed', 'again'].map((text) => `outlook  ${text}`)
+  )
 })
 
 const commands = (...remedies: Outlook['remedies']) => {

@@ -19,15 +19,8 @@ import { formatFleetMetrics } from '../../../../lib/publisher/dashboard/metrics.
 import { ProblemEvents } from '../../../../lib/publisher/dashboard/problem-events.ts'
 import { webhookBody } from '../../../../lib/publisher/dashboard/webhook-formats.ts'
 import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
-import { joinClauses } from '../../../../lib/publisher/dashboard/page/wording.ts'
-import { summarizeRollout } from '../../../../lib/publisher/fleet/rollout-state.ts'
 import type { ChannelStatus } from '../../../../lib/publisher/fleet/rollout-observer.ts'
-import {
-  makeFleet,
-  makeProblem,
-  makeReport,
-  makeRow
-} from '../../../support/publisher/dashboard/samples.ts'
+import { makeFleet, makeProblem, makeReport } from '../../../support/publisher/dashboard/samples.ts'
 
 const fleetWith = (...problems: readonly Problem[]) => ({ ...makeFleet('baking'), problems })
 
@@ -94,28 +87,32 @@ test('the webhook announces a lasting problem once, and again after it has ended
   t.ok(again?.event === 'problems' && again.id !== first?.id)
 })
 
-test('progress names a few awaited nodes, and a log does not repeat it when they change', (t) => {
-  const keys = ['ybndrfg8', 'ejkmcpqx', 'ot1uwisz', 'a345h769', 'b59jro6e']
-  const clausesOf = (from: number) => {
-    const names = keys.slice(from).map((key, i) => (i === 1 ? key : `web, ${from + i} (${key})`))
-    const nodes = { names, keys: [], count: names.length + 11 }
-    const view = { ...emptyView, next: { kind: 'nodes', action: 'report', nodes } as const }
-    const fields = { isFirst: false, peers: 1, outcome: null, shadows: null, scale: 1 }
-    const rollout = { ...fields, release: 'two', label: 'v2', view, nodes: [makeRow('a')] }
-    return summarizeRollout(rollout, 'baking')
-  }
-  const awaited =
-    'waiting for web, 0 (ybndrfg8), ejkmcpqx, web, 2 (ot1uwisz) and 13 more to report.'
-  t.ok(joinClauses(clausesOf(0)).endsWith(awaited), joinClauses(clausesOf(0)))
-  const release = { body: { seq: 2 } }
-  const status = { channel: '', release, state: 'baking', running: 1, nodes: 30, view: emptyView }
+test('a log repeats a rollout when it has moved, and not when the awaited nodes change', (t) => {
   const filter = new ChangeFilter()
-  const isNew = (from: number): boolean => {
-    const clauses = clausesOf(from)
-    const row = { ...status, summary: joinClauses(clauses), progress: { clauses } }
-    return filter.isNew(row as ChannelStatus, ({ summary }) => [summary])
+  const isNew = ([running, awaited]: readonly [number, string]): boolean => {
+    const status = {
+      channel: '',
+      release: { body: { seq: 2 } },
+      state: 'baking',
+      running,
+      nodes: 30
+    }
+    const progress = { clauses: [{ kind: 'awaited', text: awaited }] }
+    const others = { approvals: {}, brakes: { live: [] }, attested: [] }
+    return filter.isNew({
+      ...status,
+      ...others,
+      progress,
+      view: emptyView
+    } as unknown as ChannelStatus)
   }
-  t.alike([0, 1, 2, 3].map(isNew), [true, false, false, false])
+  const steps = [
+    [1, 'a'],
+    [1, 'b'],
+    [3, 'c'],
+    [4, 'c']
+  ] as const
+  t.alike(steps.map(isNew), [true, false, false, true])
 })
 
 test('a row shows faults, names other nodes, and tells a revoked node from a stranger', (t) => {

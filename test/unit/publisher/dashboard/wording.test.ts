@@ -47,6 +47,27 @@ test('a hint names the node only if the name is plain and unique', (t) => {
   t.is(withNodeName(revoke, fleetOf('web-1')), 'ota-publish revoke 11111111')
 })
 
+test('a log does not call the problems of a silent node over', (t) => {
+  const { out, lines } = openOutput()
+  const printer = new ProblemPrinter(out)
+  const problem = makeProblem('web-1')
+  const print = (atMs: number, state: string, ...problems: readonly Problem[]): number => {
+    const nodes = [makeRow('web-1', { key: problem.node!.key, state })]
+    printer.print(problems, { nodes, sample: false, atMs })
+    return lines.length
+  }
+  const count = print(0, 'trial', problem)
+  t.alike([print(60_000, 'offline'), print(80_000, 'offline')], [count, count])
+  t.is(print(90_000, 'running'), count + 1)
+})
+
+test('a node that its operator has rolled back is not listed as held', (t) => {
+  const nodes = ['operator', 'hold'].map((code) =>
+    makeRow(code, { state: 'held', reason: statusReason(code, '') })
+  )
+  t.is(countLine(makeFleet('baking', nodes), nodes), '2 nodes: 1 rolled back, 1 held')
+})
+
 test('one failure on two nodes takes four lines, and JSON still has every change', (t) => {
   const steps = [
     [failure(1, 'critical')],
@@ -66,7 +87,6 @@ test('one failure on two nodes takes four lines, and JSON still has every change
     'to stop 2.0.0: ota-publish abort two',
     'PROBLEM  web-2: 2.0.0 failed: it exited (exit status 3)'
   ])
-  t.ok(print(true)[0]?.includes('it exited (QUARANTINED, exit status 3)'), 'JSON has the code')
   t.alike(
     print(true),
     steps.map((problems) => JSON.stringify({ tag: 'problems', data: { problems } }))

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { alloc, toHex } from '../../../../lib/core/base/bytes.ts'
 import { countLine, nodeTable } from '../../../../lib/cli/publish/output/nodes.ts'
-import { joinClauses } from '../../../../lib/publisher/dashboard/page/wording.ts'
+import { stateSentence } from '../../../../lib/publisher/dashboard/page/wording.ts'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
 import { planSentence, timeLeftText } from '../../../../lib/cli/publish/output/plan.ts'
 import { openMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
@@ -9,7 +9,6 @@ import { buildNodeRows, combineRates } from '../../../../lib/publisher/fleet/nod
 import {
   countedNodes,
   rolloutState,
-  summarizeRollout,
   type ObservedRollout
 } from '../../../../lib/publisher/fleet/rollout-state.ts'
 import { planStages } from '../../../../lib/core/evidence/stage-plan.ts'
@@ -20,12 +19,14 @@ import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { makeFleet, makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
+import { summarizeRollout } from '../../../../lib/publisher/fleet/rollout-summary.ts'
+import { observedOutlook } from '../../../../lib/publisher/fleet/rollout-outlook.ts'
 
 useFastKeyDerivation()
 
 const id = (byte: number) => alloc(32).fill(byte)
 
-function describe(fields: Partial<ObservedRollout>): string {
+function observe(fields: Partial<ObservedRollout>) {
   const rollout: ObservedRollout = {
     release: 'two',
     label: 'v2',
@@ -38,19 +39,26 @@ function describe(fields: Partial<ObservedRollout>): string {
     nodes: [makeRow('a')],
     ...fields
   }
-  return joinClauses(summarizeRollout(rollout, rolloutState(rollout)))
+  const state = rolloutState(rollout)
+  const channel = { channel: 'stable', releases: [], rollout: null, inService: null, nodes: [] }
+  const outlook = observedOutlook(rollout, state, channel)
+  const clauses = summarizeRollout(rollout, state, outlook)
+  return { state, outlook, clauses, sentence: stateSentence({ clauses }) }
 }
 
+const stateOf = (fields: Partial<ObservedRollout>) => observe(fields).state
+const describe = (fields: Partial<ObservedRollout>) => observe(fields).sentence
+
 const first = (...nodes: ObservedRollout['nodes']) =>
-  describe({ isFirst: true, outcome: 'completed', nodes: countedNodes(nodes) })
+  stateOf({ isFirst: true, outcome: 'completed', nodes: countedNodes(nodes) })
 
 test('a first release is complete only when nodes run it', (t) => {
   const done = makeRow('a', { release: 'two', state: 'running' })
-  t.is(first(), 'v2 is published, but no node has reported yet.')
-  t.is(first(makeRow('a', { state: 'failed' })), 'v2 failed on a.')
-  t.is(first(done, makeRow('b')), 'v2 is being installed and runs on 1 of 2 nodes.')
-  t.is(first({ ...done, state: 'offline' }), 'The state of v2 is unknown: no node answered.')
-  t.is(first(done, makeRow('b', { member: false })), 'v2 is complete and runs on 1 of 1 node.')
+  t.is(first(), 'waiting')
+  t.is(first(makeRow('a', { state: 'failed' })), 'failed')
+  t.is(first(done, makeRow('b')), 'installing')
+  t.is(first({ ...done, state: 'offline' }), 'unknown')
+  t.is(first(done, makeRow('b', { member: false })), 'completed')
 })
 
 test('the result says if no peer has tested the release', (t) => {
@@ -66,24 +74,18 @@ test('the result says if no peer has tested the release', (t) => {
 test('a first install that fails its trial on every node has failed', (t) => {
   const reason = statusReason('TAKE_BACK_FAILED', 'no probe')
   const stuck = makeRow('a', { release: 'two', state: 'failed', reason })
-  t.is(first(stuck), 'v2 failed on a: no probe (TAKE_BACK_FAILED).')
-  t.ok(first(stuck, makeRow('b', { release: 'two', state: 'running' })).includes('is complete'))
+  t.is(first(stuck), 'failed')
+  t.is(first(stuck, makeRow('b', { release: 'two', state: 'running' })), 'completed')
   const withCanaries = (count: number) =>
-    describe({ nodes: [stuck], canaries: { count, withdrawn: new Set() } })
-  t.is(
-    withCanaries(0),
-    'v2 failed on a: no probe (TAKE_BACK_FAILED).',
-    'also if it is not the first release'
-  )
+    stateOf({ nodes: [stuck], canaries: { count, withdrawn: new Set() } })
+  t.is(withCanaries(0), 'failed', 'also if it is not the first release')
   t.not(withCanaries(1), withCanaries(0), 'a canary halts its rollout instead')
 })
 
 test('a member that has withdrawn and then runs the release has not completed it', (t) => {
   const node = makeRow('a', { release: 'two', state: 'running' })
   const isComplete = (...keys: string[]) =>
-    describe({ nodes: [node], canaries: { count: 0, withdrawn: new Set(keys) } }).includes(
-      'complete'
-    )
+    stateOf({ nodes: [node], canaries: { count: 0, withdrawn: new Set(keys) } }) === 'completed'
   t.ok(isComplete(), 'as after apply --now')
   t.absent(isComplete(node.key))
 })
@@ -96,23 +98,26 @@ test('a completed rollout names the members that have yet to decide', (t) => {
   )
 })
 
-test('the verdict gives the cause of a halt or a stall', (t) => {
-  t.ok(describe({ nodes: [makeRow('a', { state: 'offline' })] }).includes('no node answered'))
-  t.ok(describe({ outcome: 'halted' }).includes('its reports have not been received'))
+test('the outlook gives the cause of a halt or a stall, and the summary repeats it', (t) => {
+  const halted = observe({ outcome: 'halted', shadows: { ok: 0, failed: 2, unable: 0 } })
+  t.ok(halted.outlook?.text.endsWith('(2 failed tests without traffic)'))
+  t.alike(
+    halted.clauses.map(({ kind }) => kind),
+    ['verdict', 'advice']
+  )
+  t.ok(halted.clauses[1]?.text.startsWith(halted.outlook!.text))
+  t.is(halted.sentence, 'v2 was halted.')
   t.is(
-    describe({ outcome: 'halted', shadows: { ok: 0, failed: 2, unable: 0 } }),
-    'v2 was halted (2 failed shadow runs).'
+    stateOf({ nodes: [makeRow('a', { rollout: { release: 'two', phase: 'stalled' } })] }),
+    'stalled'
   )
   t.ok(
-    describe({ nodes: [makeRow('a', { rollout: { release: 'two', phase: 'stalled' } })] }).includes(
-      'has stalled'
-    )
+    observe({ nodes: [makeRow('a', { member: false })] }).outlook?.text.endsWith('need an invite')
   )
-  t.ok(describe({ nodes: [makeRow('a', { member: false })] }).includes('nodes need an invite'))
   t.is(describe({ outcome: 'aborted', peers: 0 }), 'v2 was aborted by its signers.')
 })
 
-const isStalled = (fields: Partial<ObservedRollout>) => describe(fields).includes('has stalled')
+const isStalled = (fields: Partial<ObservedRollout>) => stateOf(fields) === 'stalled'
 
 test('a rollout has stalled if the nodes that it needs cannot run the release', (t) => {
   const faulty = makeRow('a', {
@@ -123,7 +128,8 @@ test('a rollout has stalled if the nodes that it needs cannot run the release', 
   const done = makeRow('c', { release: 'two', state: 'running' })
   const staged = { ...emptyView, phase: 'shadow' } as const
   t.ok(isStalled({ nodes: [faulty, old], view: staged }))
-  t.is(first(old), 'v2 has stalled and runs on 0 of 1 node; it cannot run on b: too old.')
+  t.is(first(old), 'stalled')
+  t.is(observe({ nodes: [old] }).outlook?.text, 'v2 needs a person: it cannot run on b: too old')
   t.ok(isStalled({ nodes: [old, done] }), 'a small plan needs every node')
   const canaries = { count: 1, withdrawn: new Set([old.key]) }
   t.absent(isStalled({ nodes: [old, done], canaries }), 'except those that withdrew')
@@ -142,14 +148,14 @@ test('a rollout that is failing or blocked is not said to be rolling out', (t) =
   const held = makeRow('b', { state: 'held', reason: statusReason('hold', 'held by its operator') })
   const done = makeRow('c', { release: 'two', state: 'running' })
   const view = { ...emptyView, phase: 'filling', small: true } as const
-  t.ok(describe({ nodes: [crashed, makeRow('d')] }).startsWith('v2 is failing'))
-  t.ok(describe({ nodes: [crashed, done], view: { ...view, good: 1 } }).includes('rolling out'))
-  t.ok(describe({ isSuspended: true }).startsWith('v2 is blocked'))
-  t.is(
-    describe({ nodes: [held] }),
-    'v2 is blocked and runs on 0 of 1 node; it waits for b: held by its operator.'
+  t.is(stateOf({ nodes: [crashed, makeRow('d')] }), 'failing')
+  t.is(stateOf({ nodes: [crashed, done], view: { ...view, good: 1 } }), 'filling')
+  t.is(stateOf({ isSuspended: true }), 'hold')
+  t.alike(
+    [stateOf({ nodes: [held] }), observe({ nodes: [held] }).outlook?.cause],
+    ['hold', 'operator']
   )
-  t.ok(describe({ nodes: [held, done], view: { ...view, canaries: 1 } }).includes('rolling out'))
+  t.is(stateOf({ nodes: [held, done], view: { ...view, canaries: 1 } }), 'filling')
 })
 
 test('before any node has measured traffic, the time left is what the review said', (t) => {
@@ -176,15 +182,15 @@ test('status says what is in service, what is rolling out and what is queued', (
   const inService = { release: 'one', label: '1.0.0', running: 1 }
   const clauses = [
     { kind: 'verdict', text: 'It runs' },
-    { kind: 'awaited', text: 'waiting for web' }
+    { kind: 'note', text: 'no peer has tested it' },
+    { kind: 'awaited', text: 'its outlook' }
   ] as const
   const rollouts = [{ ...fleet.rollouts[0]!, inService, clauses }]
   const releases = [{ ...fleet.releases[0]!, release: 'three', label: '3.0.0', state: 'queued' }]
   t.alike(statusLines({ ...fleet, rollouts, releases }), [
     'in service  1.0.0  one  on 1 of 1 node',
-    'rollout     2.0.0  two  observing, stage 1 of 2, about 15 min left',
-    '            It runs',
-    '            waiting for web',
+    'rollout     2.0.0  two  observing, on 1 of 1 node, stage 1 of 2, about 15 min left',
+    '            no peer has tested it',
     'queued      3.0.0  three',
     'nodes       1 node: 1 waiting'
   ])
@@ -194,7 +200,7 @@ test('a release that every node installed out of turn is complete', (t) => {
   const nodes = [makeRow('a', { release: 'two', state: 'running' })]
   const canaries = { count: 0, withdrawn: new Set<string>() }
   t.is(describe({ nodes, canaries }), 'v2 is complete and runs on 1 of 1 node.')
-  t.ok(describe({ nodes }).includes('is rolling out'), 'its reports may be on their way')
+  t.is(stateOf({ nodes }), 'filling', 'its reports may be on their way')
 })
 
 test('time left counts down through the stages, and is absent during a hold', (t) => {

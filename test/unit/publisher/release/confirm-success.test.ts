@@ -136,8 +136,5 @@ test('an outage that has delayed a node is not called a host fault', async (t) =
   const [outage = '', disk = ''] = warnings
   t.ok(/by web-2 yet \(still on 1.1.0: .*as in an outage.*will try again/.test(outage), outage)
   t.absent(/host fault|failed/.test(outage))
-  t.ok(
-    disk.endsWith('by web-3 (failed, on 1.1.0: host fault: the disk was full (QUARANTINED))'),
-    disk
-  )
+  t.ok(disk.endsWith('by web-3 (failed, on 1.1.0: host fault: the disk was full)'), disk)
 })
