@@ -55,11 +55,7 @@ export async function syncOpenHome(
     await ask?.(view)
     const { olderNodesCheck } = await import('../../publisher/fleet/node-versions.ts')
     const statuses = peer.gossip?.names.list() ?? []
-    const hasOlderNodes = olderNodesCheck(
-      home.authority.trustState,
-      observer.nodes.read(),
-      statuses
-    )
+    const hasOlderNodes = olderNodesCheck(observer.nodes.read(), statuses)
     return {
       ...home,
       sync,

@@ -9,8 +9,6 @@ import type { Revoke } from '../records/authority/revoke.ts'
 import { revokedClaimsOf } from '../records/authority/revoked-claims.ts'
 import type { KnownRevoke } from './state/known-statement.ts'
 
-/** The first version of Upswell that reads more than the first invite of a merged revoke. */
-export const mergedRevokesSince = '0.16.0'
 /** The extensions that together hold one sorted list of entries. Older versions ignore them. */
 export const mergedRevokeTags = Array.from({ length: 10 }, (_, index) => 144 + index)
 export const mergedEntriesMax = 1_024

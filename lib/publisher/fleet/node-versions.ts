@@ -2,18 +2,16 @@
 import type { RequiredVersion } from '../../core/artifact/required-version.ts'
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import { showHidden } from '../../core/base/user-text.ts'
-import { needsUpswell, VERSION } from '../../core/base/package-version.ts'
+import { needsUpswell, oldestSupported, VERSION } from '../../core/base/package-version.ts'
 import { isAtLeast } from '../../core/base/parse.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { DAY, SECOND } from '../../core/base/units.ts'
 import { privacySince } from '../../core/records/authority/privacy.ts'
-import { groupSince } from '../../core/records/frames/group.ts'
-import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import type { Operation } from '../context.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
-import { covers, isNewEnough } from '../members/reported-version.ts'
+import { isNewEnough } from '../members/reported-version.ts'
 import { NodePoller } from './node-poller.ts'
 import type { NodeList } from './types.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
@@ -25,14 +23,13 @@ export type OlderNodesCheck = (version: string) => boolean | null
 
 /** Answers from the nodes' present reports, also after the connection has closed. */
 export function olderNodesCheck(
-  trustState: TrustState,
   { nodes: all, sample }: NodeList,
   statuses: readonly Pick<KnownStatus, 'key' | 'report'>[]
 ): OlderNodesCheck {
   // Peers list a server for a week after it is gone.
   const nodes = all.filter(({ ageMs }) => ageMs < DAY)
   return (version) => {
-    const newer = statuses.filter(({ report }) => isNewEnough(trustState, report, version))
+    const newer = statuses.filter(({ report }) => isNewEnough(report, version))
     const keys = new Set(newer.map(({ key }) => toZ32(key)))
     if (nodes.some(({ key }) => !keys.has(key))) return true
     return nodes.length === 0 || sample ? null : false
@@ -46,8 +43,8 @@ export async function countOlderNodes(
   return (await findOlderNodes(...args))?.length ?? null
 }
 
-/** Their names. A null `channel` stands for all channels. */
-export async function findOlderNodes(
+/** Their names. */
+async function findOlderNodes(
   { signal }: Operation,
   {
     publisher: { clock },
@@ -55,11 +52,12 @@ export async function findOlderNodes(
     peer,
     network
   }: Pick<PeerSession, 'publisher' | 'authority' | 'peer' | 'network'>,
-  channel: string | null,
+  channel: string,
   version: string
 ): Promise<readonly string[] | null> {
   const { trustState } = authority
-  if (version === '' || (isPrivateNetwork(trustState) && covers(privacySince, version))) return []
+  if (version === '' || (isPrivateNetwork(trustState) && isAtLeast(privacySince, version)))
+    return []
   const poller = new NodePoller(clock, authority, peer)
   // The owner of a new private network installs its nodes, and has no reason to take an old version.
   const isImplied = isPrivateNetwork(trustState) && !isAtLeast(version, VERSION)
@@ -67,11 +65,9 @@ export async function findOlderNodes(
   for (;;) {
     const { nodes: all, sample, peers } = poller.read()
     // Peers list a server for a week after it is gone.
-    const nodes = all.filter(
-      (node) => (channel === null || (node.channel ?? channel) === channel) && node.ageMs < DAY
-    )
+    const nodes = all.filter((node) => (node.channel ?? channel) === channel && node.ageMs < DAY)
     const reports = peer.gossip?.names.list() ?? []
-    const newer = reports.filter(({ report }) => isNewEnough(trustState, report, version))
+    const newer = reports.filter(({ report }) => isNewEnough(report, version))
     const keys = new Set(newer.map(({ key }) => toZ32(key)))
     const older = nodes.filter(({ key }) => !keys.has(key)).map(({ name }) => name)
     if (older.length === 0 && nodes.length > 0) return sample ? null : []
@@ -86,8 +82,10 @@ export async function warnOfOlderNodes(
   operation: Operation,
   session: PeerSession,
   channel: string,
-  { feature, version, hasStopLimit }: RequiredVersion & { readonly hasStopLimit: boolean }
+  { feature, version }: RequiredVersion
 ): Promise<void> {
+  // The review names the nodes that are no longer supported.
+  if (isAtLeast(oldestSupported, version)) return
   const older = await findOlderNodes(operation, session, channel, version)
   if (older?.length === 0) return
   const suspects =
@@ -96,13 +94,4 @@ export async function warnOfOlderNodes(
       : `; that may apply to ${pluralize(older.length, 'node')}: ${showHidden(listFirst(older, namedMax))}`
   const needs = needsUpswell(showHidden(feature), version)
   operation.out.warn(`${needs}: older nodes will keep their current release${suspects}`)
-  if (!hasStopLimit) return
-  if (
-    version !== groupSince &&
-    (await countOlderNodes(operation, session, channel, groupSince)) === 0
-  )
-    return
-  operation.out.warn(
-    `handover.maxUnavailable counts nodes before Upswell ${groupSince} as unavailable, so they can keep every other node from upgrading too; upgrade Upswell on them first`
-  )
 }

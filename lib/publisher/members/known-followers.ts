@@ -7,8 +7,6 @@ import { readKnownNodes, retentionMs } from './known-nodes.ts'
 
 export interface FollowerCount {
   readonly total: number
-  /** Those that are too old to wait for their time. Null if that is not known. */
-  readonly older: number | null
 }
 
 /** Only a public network has nodes without an invite. */
@@ -26,5 +24,5 @@ export async function rememberedFollowers(
     (node) =>
       node.channel === channel && node.slots.length === 0 && nowMs - node.seenMs < retentionMs
   )
-  return { total: length, older: null }
+  return { total: length }
 }

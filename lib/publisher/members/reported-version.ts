@@ -1,28 +1,27 @@
-/** Reads from a node's report which version of Upswell it has at least. */
-import { builds020 } from '../../core/base/package-version.ts'
+/** Tells from their reports which nodes have too old a version of Upswell. */
+import { escapeText, listFirst, pluralize } from '../../core/base/format-text.ts'
+import { oldestSupported } from '../../core/base/package-version.ts'
 import { isAtLeast } from '../../core/base/parse.ts'
+import { DAY } from '../../core/base/units.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
-import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { toShortZ32 } from '../../core/trust/z32.ts'
+import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 
-const sharesFailuresSince = '0.6.0'
+const namedMax = 10
 
-/** Only a later version is certain to include the second build of 0.2.0. */
-export function covers(bound: string, version: string): boolean {
-  return isAtLeast(bound, version === builds020.second ? '0.3.0' : version)
+/** The earliest versions report none. */
+export function isNewEnough({ version = '0' }: StatusReport, least: string): boolean {
+  return isAtLeast(version, least)
 }
 
-/** Whether a report shows at least `version`. Older nodes reveal theirs only by what they can do. */
-export function isNewEnough(
-  trustState: TrustState,
-  report: StatusReport,
-  version: string
-): boolean {
-  const running = report.running && findHeldRelease(trustState, report.running)
-  const bounds = [
-    report.version,
-    report.sharesFailures === true ? sharesFailuresSince : undefined,
-    running?.body.policy.targeting.requires.daemon
-  ]
-  return bounds.some((bound) => bound !== undefined && covers(bound, version))
+/** The one warning about versions that are no longer supported, or null. Safe for a terminal. */
+export function unsupportedNodesWarning(
+  statuses: readonly (Pick<KnownStatus, 'key' | 'report'> & { readonly ageMs?: number })[]
+): string | null {
+  const names = statuses
+    // Peers list a server for a week after it is gone.
+    .filter(({ report, ageMs = 0 }) => ageMs < DAY && !isNewEnough(report, oldestSupported))
+    .map(({ key, report }) => escapeText(report.name) || toShortZ32(key))
+  if (names.length === 0) return null
+  return `Upswell is older than ${oldestSupported} on ${pluralize(names.length, 'node')}: ${listFirst(names.toSorted(), namedMax)}; such a node keeps its app, but may ignore a release or a command until you upgrade it`
 }

@@ -1,6 +1,6 @@
 import { equal } from '../../core/base/bytes.ts'
 import { escapeText, pluralize } from '../../core/base/format-text.ts'
-import { keptInvitesSince, rotatedKeysOf } from '../../core/records/authority/kept-invites.ts'
+import { rotatedKeysOf } from '../../core/records/authority/kept-invites.ts'
 import { keptRevocationsOf } from '../../core/records/authority/kept-revocations.ts'
 import type { Member } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
@@ -68,11 +68,6 @@ function warnOfEndedInvites(
   const ending = listedInvites(trustState).filter(
     (entry) => equal(entry.enrol, key) && !isInviteOf(next, entry)
   )
-  if (kept.length > 0) {
-    out.warn(
-      `Upswell before ${keptInvitesSince} treats ${nameInvites(operation, kept)} as ended: update all nodes, seeders and publishers first`
-    )
-  }
   // Another home may have issued invites that are unknown here.
   const other = kept.length > 0 ? 'with any other invite of' : 'invited by'
   const which = ending.length > 0 ? `of ${nameInvites(operation, ending)} by` : other

@@ -1,47 +1,20 @@
 /** Keeps a release from nodes that would fail it. */
-import { withPlainOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import { socketLineBytesMax } from '../../core/base/limits.ts'
-import { builds020 } from '../../core/base/package-version.ts'
 import { isAtLeast } from '../../core/base/parse.ts'
-import type { Disk } from '../../core/base/ports.ts'
-import { textBytes } from '../../core/base/bytes.ts'
-import { decodeSignedText } from '../../core/base/user-text.ts'
-import { withCriticalAnalysisTerms } from '../../core/records/authority/analysis-extension.ts'
 import { oneWaySince } from '../../core/records/authority/data-format.ts'
-import { anyPlatform } from '../../core/records/authority/platforms.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import { groupSince } from '../../core/records/frames/group.ts'
-import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import { commandsWithPlaceholders, envValues } from '../../core/records/ota-json/hook-commands.ts'
-import {
-  listenVariablesIn,
-  listenVariablesSince
-} from '../../core/records/ota-json/listen-variables.ts'
-import { imagesSince, isImageRelease } from '../../core/records/ota-json/image-section.ts'
+import { listenVariablesIn } from '../../core/records/ota-json/listen-variables.ts'
+import { isImageRelease } from '../../core/records/ota-json/image-section.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
-import { isolationSince } from '../../core/records/image/isolation.ts'
 import {
-  formatWordsSince,
   hasFormatWord,
   isPlainEnv,
   needsNewerLauncher
 } from '../../core/records/ota-json/commands.ts'
-import { processHealthSince, processesSince } from '../../core/records/ota-json/process-section.ts'
-import { stopTargetSince } from '../../core/records/ota-json/stop-target.ts'
 import { probeKinds } from '../../core/records/ota-json/probes.ts'
-import {
-  metricCommands,
-  metricCommandsSince,
-  metricsSince
-} from '../../core/records/ota-json/metrics-section.ts'
-import { peerTestSince, verifySince } from '../../core/records/ota-json/service-sections.ts'
-import { writableSince } from '../../core/records/ota-json/state-sections.ts'
-
-interface Tree {
-  readonly folder: string
-  readonly platform: string
-  readonly otaJson: OtaJson
-}
+import { metricCommands } from '../../core/records/ota-json/metrics-section.ts'
 
 /** A field of `ota.json` that older nodes reject or cannot run. */
 interface NewerField {
@@ -58,51 +31,51 @@ const nodeVariablesBytes = 700
 /** Of two fields of one version, the first is named. */
 const newerFields: readonly NewerField[] = [
   {
-    version: listenVariablesSince,
+    version: '0.32.0',
     feature: 'a placeholder for a listen address',
     isUsed: (ota) =>
       listenVariablesIn([...commandsWithPlaceholders(ota).flat(), ...envValues(ota)]).length > 0
   },
   { version: oneWaySince, feature: 'state.oneWay', isUsed: ({ state }) => 'oneWay' in state },
   {
-    version: metricCommandsSince,
+    version: '0.31.0',
     feature: 'a reading from a command',
     isUsed: ({ metrics }) => metricCommands(metrics).length > 0
   },
-  { version: writableSince, feature: 'writable', isUsed: ({ writable }) => writable !== undefined },
-  { version: peerTestSince, feature: 'verify.peer', isUsed: (ota) => ota.peerTest !== undefined },
+  { version: '0.30.0', feature: 'writable', isUsed: ({ writable }) => writable !== undefined },
+  { version: '0.30.0', feature: 'verify.peer', isUsed: (ota) => ota.peerTest !== undefined },
   {
-    version: metricsSince,
+    version: '0.30.0',
     feature: 'metrics',
     isUsed: ({ metrics }) => metrics?.key !== undefined
   },
   {
-    version: stopTargetSince,
+    version: '0.25.0',
     feature: 'stop.target',
     isUsed: (ota) => [ota, ...(ota.processes ?? [])].some(({ stop }) => stop.target !== undefined)
   },
   {
-    version: stopTargetSince,
+    version: '0.25.0',
     feature: 'the timeout of a scheduled process',
     isUsed: ({ processes = [] }) => processes.some(({ timeoutMs }) => timeoutMs !== undefined)
   },
   {
-    version: formatWordsSince,
+    version: '0.25.0',
     feature: '%{NAME} in a command',
     isUsed: (ota) => !isImageRelease(ota) && commandsWithPlaceholders(ota).some(hasFormatWord)
   },
-  { version: verifySince, feature: 'verify', isUsed: ({ verify }) => verify !== undefined },
+  { version: '0.22.0', feature: 'verify', isUsed: ({ verify }) => verify !== undefined },
   {
     version: groupSince,
     feature: 'handover.maxUnavailable',
     isUsed: ({ handover }) => handover.maxUnavailable !== undefined
   },
   {
-    version: processHealthSince,
+    version: '0.23.0',
     feature: 'health in processes',
     isUsed: ({ processes = [] }) => processes.some(({ health }) => health !== undefined)
   },
-  { version: processesSince, feature: 'processes', isUsed: (ota) => 'processes' in ota },
+  { version: '0.20.0', feature: 'processes', isUsed: (ota) => 'processes' in ota },
   {
     version: '0.12.0',
     feature: 'a name in env that older nodes reserve',
@@ -121,22 +94,22 @@ const newerFields: readonly NewerField[] = [
         socketLineBytesMax - nodeVariablesBytes
   },
   {
-    version: isolationSince,
+    version: '0.10.0',
     feature: 'image.isolated',
     isUsed: ({ image }) => image?.isolation !== undefined
   },
   {
-    version: isolationSince,
+    version: '0.10.0',
     feature: 'health.timeout',
     isUsed: ({ health }) => 'timeoutMs' in health
   },
   {
-    version: isolationSince,
+    version: '0.10.0',
     feature: 'a reserved or unusual name in env',
     isUsed: ({ env }) => ![...env.keys()].every(isPlainEnv)
   },
   { version: '0.8.0', feature: 'assets', isUsed: ({ assets }) => assets !== undefined },
-  { version: imagesSince, feature: 'a container image', isUsed: isImageRelease },
+  { version: '0.7.0', feature: 'a container image', isUsed: isImageRelease },
   { version: '0.7.0', feature: 'activate', isUsed: ({ activate }) => activate !== undefined },
   {
     version: '0.5.0',
@@ -154,7 +127,12 @@ const newerFields: readonly NewerField[] = [
     isUsed: ({ handover }) => handover.trustedProxies !== undefined
   },
   { version: '0.5.0', feature: 'persist', isUsed: ({ persist }) => persist !== undefined },
-  { version: '0.5.0', feature: 'release', isUsed: ({ release }) => release !== undefined }
+  { version: '0.5.0', feature: 'release', isUsed: ({ release }) => release !== undefined },
+  {
+    version: '0.3.0',
+    feature: 'proxyProtocol',
+    isUsed: ({ listen }) => listen.some((one) => one.proxyProtocol !== undefined)
+  }
 ]
 
 /** The newest field that the file uses; null if nodes of every version know all its fields. */
@@ -169,33 +147,12 @@ export function newestField(ota: OtaJson): Omit<NewerField, 'isUsed'> | null {
   return newest
 }
 
-/** What the first build of 0.2.0 would reject in a tree after downloading it, or null. */
-export async function secondBuildFeature(disk: Disk, tree: Tree): Promise<string | null> {
-  const { folder, platform, otaJson } = tree
-  if (otaJson.listen.some(({ proxyProtocol }) => proxyProtocol !== undefined))
-    return 'proxyProtocol'
-  // It finds no build in a release for every platform, and so downloads nothing.
-  if (isDataRelease(otaJson) && platform !== anyPlatform) return `a data release for ${platform}`
-  for (const name of otaJson.params.size === 0 ? ['ota.json'] : ['ota.json', 'params.json']) {
-    const bytes = await withPlainOtaJson(disk, folder).read(`${folder}/${name}`)
-    if (bytes !== null && textBytes(decodeSignedText(bytes)) !== bytes.byteLength)
-      return `the encoding of ${name}`
-  }
-  return null
-}
-
-/**
- * Makes nodes older than any of `versions` hold the release. `requires.daemon` cannot separate the
- * builds of 0.2.0, but only the second one knows the critical form of the analysis extension.
- */
+/** Makes nodes older than any of `versions` hold the release. */
 export function withOldestVersion(policy: Policy, versions: readonly string[]): Policy {
   const { requires } = policy.targeting
+  // Packs of earlier versions name a build of 0.2.0, which `requires.daemon` cannot.
   const daemon = versions
-    .filter((version) => version !== builds020.second)
+    .filter((version) => isAtLeast(version, version))
     .reduce((newest, next) => (isAtLeast(newest, next) ? newest : next), requires.daemon)
-  return {
-    ...policy,
-    targeting: { ...policy.targeting, requires: { ...requires, daemon } },
-    ext: versions.includes(builds020.second) ? withCriticalAnalysisTerms(policy.ext) : policy.ext
-  }
+  return { ...policy, targeting: { ...policy.targeting, requires: { ...requires, daemon } } }
 }

@@ -2,7 +2,6 @@
 import { equal, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
 import { orNull, OtaError } from '../../core/base/errors.ts'
 import type { Disk } from '../../core/base/ports.ts'
-import { builds020 } from '../../core/base/package-version.ts'
 import {
   decodeManifest,
   encodeManifest,
@@ -23,7 +22,7 @@ import { fromZ32, toZ32, toShortZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import type { CheckedImage } from './check-image-tree.ts'
 import { isImageTree } from './image-tree-paths.ts'
-import { newestField, secondBuildFeature } from './older-nodes.ts'
+import { newestField } from './older-nodes.ts'
 import type { PackOperation } from './pack-work.ts'
 import { executableHint, mismatchNote } from './portability.ts'
 import { decodePublishedOtaJson } from './published-ota-json.ts'
@@ -95,11 +94,7 @@ export async function packFolder(
   if (params === null) keepParams(null, otaJson.params)
   else decodeParams(params, otaJson.params)
   const artifact = artifactOf(pack, platform)
-  const feature = await secondBuildFeature(publisher.disk, { folder, platform, otaJson })
-  const required =
-    newestField(otaJson) ??
-    requiredVersion(pack) ??
-    (feature === null ? null : { version: builds020.second, feature })
+  const required = newestField(otaJson) ?? requiredVersion(pack)
   const file = { artifact, folder, ...(required !== null && { daemon: required.version }) }
   return { file, otaJson, pack, required, image }
 }

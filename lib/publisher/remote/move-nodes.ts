@@ -4,7 +4,7 @@ import { OtaError } from '../../core/base/errors.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
 import type { Certificate, Invite } from '../../core/records/authority/membership.ts'
-import { moveSince, type RemoteReply } from '../../core/records/frames/remote.ts'
+import { type RemoteReply } from '../../core/records/frames/remote.ts'
 import type { InviteFile } from '../../core/records/signer-exchange.ts'
 import { sealGrant, type Move } from '../../core/trust/private/slot-grant.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
@@ -76,5 +76,5 @@ export async function moveNode(
     await session.send({ action: 'move', node: move.node, grant })
     nextMs = clock.steadyMs() + repeatMs
   }
-  return `it does not answer, and may be older than ${moveSince} or connected only through older nodes`
+  return 'it does not answer'
 }

@@ -7,13 +7,10 @@ import { runsReleaseCommand } from '../../core/records/authority/pace-extension.
 import { releaseInService } from '../../core/rollout/outcome/in-service.ts'
 import type { FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 import { findBadReleases, helpsNodesOf } from '../../core/rollout/progress/broken-nodes.ts'
-import { brokenFirstSince, excludesOlderNodes } from '../../core/rollout/state/broken-reporters.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
-import { fromZ32, toShortZ32, toZ32 } from '../../core/trust/z32.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
 import type { NodeRow } from '../fleet/types.ts'
-import { isNewEnough } from '../members/reported-version.ts'
-import type { KnownFleet } from './one-way.ts'
 
 const namedMax = 10
 
@@ -45,23 +42,8 @@ export function findBrokenMembers(
   })
 }
 
-interface AskedFleet extends FleetKnowledge, Pick<KnownFleet, 'statuses'> {
+interface AskedFleet extends FleetKnowledge {
   readonly nodes: readonly KnownNode[]
-}
-
-function hasOlderMembers(
-  { trustState, nodes, statuses = [] }: AskedFleet,
-  channel: string
-): boolean {
-  const online = new Set(
-    nodes.flatMap((one) => (one.member && one.state !== 'offline' ? one.key : []))
-  )
-  return statuses.some(
-    ({ key, report }) =>
-      report.channel === channel &&
-      online.has(toZ32(key)) &&
-      !isNewEnough(trustState, report, brokenFirstSince)
-  )
 }
 
 /** The lines for the review of a release. Safe for a terminal. */
@@ -83,10 +65,6 @@ export function brokenMemberLines(fleet: AskedFleet, release: Release): readonly
   if (fixes !== null || (isReturn && supersedes !== null)) return []
   const names = listFirst(helped.map(({ name }) => escapeText(name)).toSorted(), namedMax)
   const members = `members that a stopped release has left broken (${names})`
-  if (!excludesOlderNodes(release) && hasOlderMembers(fleet, channel))
-    return [
-      `! it does not start on the ${members} while members before Upswell ${brokenFirstSince} take part, unless it has --fixes ${toShortZ32(bad.id)}`
-    ]
   return turnBy === 'stage' && runsReleaseCommand(policy)
     ? [`  after the node that runs the release command, it goes first to the ${members}`]
     : [`  it goes first to the ${members}`]

@@ -2,10 +2,7 @@
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
 import { planRules } from '../../core/evidence/modes.ts'
-import {
-  followerSpreadOf,
-  followerSpreadSince
-} from '../../core/records/authority/follower-extension.ts'
+import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import {
   countSpreadMs,
@@ -83,16 +80,9 @@ export function reviewFollowers(facts: FollowerFacts): FollowerReview {
     warnings.push(
       `this release is not spread, so ${total} followers restart at nearly the same time`
     )
-  // By their number alone, older followers are no news to a signer who cannot count them.
-  if (isSpread && (count.older ?? Number(isPlanned)) > 0) warnings.push(olderText(count.older))
   return { total, durationMs, text, warnings }
 }
 
 function uncoveredText(total: number): string {
   return `handover.maxUnavailable does not cover ${pluralize(total, 'node')} without an invite: followers take no turns, and can be down together; invite those that belong to the cluster`
-}
-
-function olderText(older: number | null): string {
-  const count = older === null ? '' : ` (${older} known)`
-  return `followers before Upswell ${followerSpreadSince}${count} are not spread, and upgrade within minutes after the members`
 }

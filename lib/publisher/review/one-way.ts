@@ -2,12 +2,7 @@
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { escapeText, listFirst } from '../../core/base/format-text.ts'
 import type { Floor } from '../../core/records/authority/common-fields.ts'
-import {
-  dataFormatOf,
-  oneWaySince,
-  readsSchema,
-  schemaReaderOf
-} from '../../core/records/authority/data-format.ts'
+import { readsSchema, schemaReaderOf } from '../../core/records/authority/data-format.ts'
 import { inServiceOf } from '../../core/records/authority/in-service-extension.ts'
 import type { Release } from '../../core/records/authority/release.ts'
 import { convertedSchema, releaseBefore } from '../../core/trust/queries/conversions.ts'
@@ -18,7 +13,6 @@ import { admittedReleases, compareOrder } from '../../core/trust/state/release-o
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
-import { isNewEnough } from '../members/reported-version.ts'
 
 /** What a signer knows. `statuses` is absent if the nodes were not asked. */
 export interface KnownFleet {
@@ -35,11 +29,7 @@ export const floorEffect = 'new nodes run nothing until a release at or above th
 export function oneWayWarnings(fleet: KnownFleet, release: Release): readonly string[] {
   const schema = convertedSchema(fleet.trustState, release)
   const conversion = `one-way: a node that starts it converts its data to schema ${schema}, and cannot go back after a halt or an abort`
-  return [
-    ...(schema === null ? [] : [conversion]),
-    ...tooOldNodes(fleet, release),
-    ...strandedNodes(fleet, release)
-  ]
+  return [...(schema === null ? [] : [conversion]), ...strandedNodes(fleet, release)]
 }
 
 /**
@@ -77,21 +67,6 @@ export function namesOn({ statuses = [] }: KnownFleet, release: Bytes): string {
     statuses.filter(({ report }) => report.running && equal(report.running, release))
   )
   return names === '' ? '' : ` (${names})`
-}
-
-function tooOldNodes(
-  { trustState, statuses = [] }: KnownFleet,
-  release: Release
-): readonly string[] {
-  if (trustState === null || dataFormatOf(release)?.isOneWay !== true) return []
-  const older = statuses.filter(
-    ({ report }) =>
-      report.channel === release.channel && !isNewEnough(trustState, report, oneWaySince)
-  )
-  if (older.length === 0) return []
-  return [
-    `too old for state.oneWay, and will keep their release until they have Upswell ${oneWaySince}: ${namesOf(older)}`
-  ]
 }
 
 /** The conversions since the release in service, which this release cannot follow. */

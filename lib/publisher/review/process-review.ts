@@ -3,8 +3,6 @@ import type { Bytes } from '../../core/base/bytes.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { parseOtaJson } from '../../core/records/ota-json/editor-forms.ts'
 import {
-  cronRulesSince,
-  differsOnOlderNodes,
   nextDueMs,
   offsetMinutes,
   spellingAsInCron,
@@ -30,21 +28,16 @@ interface ProcessReviewInput {
   readonly file: Bytes
   readonly previous: OtaJson | null
   readonly nowMs: number
-  /** False if every node is known to have at least that version. */
-  readonly mayHaveOlderNodes: (version: string) => boolean
 }
 
 export function reviewProcesses(input: ProcessReviewInput): ProcessReview {
-  const { otaJson, file, previous, nowMs, mayHaveOlderNodes } = input
+  const { otaJson, file, previous, nowMs } = input
   const { processes = [] } = otaJson
   const schedules = processes.flatMap(({ name, servers, schedule }) =>
     schedule === null ? [] : [{ name, servers, ...schedule, nextMs: nextDueMs(schedule, nowMs) }]
   )
   const warnings = [
     ...schedules.flatMap(dayWarnings),
-    ...schedules.flatMap((one) =>
-      mayHaveOlderNodes(cronRulesSince) ? olderNodeWarnings(one, nowMs) : []
-    ),
     ...renameWarnings(previous?.processes ?? [], processes),
     ...customKeyWarnings(file)
   ]
@@ -70,19 +63,6 @@ function dayWarnings({ name, cron }: ScheduleReview): readonly string[] {
   return [
     `the schedule of ${name} runs when its day or its weekday matches, but cron would need both: for cron's meaning, write ${spelling}`
   ]
-}
-
-function olderNodeWarnings(schedule: ScheduleReview, nowMs: number): readonly string[] {
-  const { name, tz } = schedule
-  const subject = `nodes older than ${cronRulesSince}`
-  if (offsetMinutes(tz) !== null) {
-    return [
-      `${subject} refuse this release on Node 20, because the zone of ${name} is an offset: use an IANA name`
-    ]
-  }
-  return differsOnOlderNodes(schedule, nowMs)
-    ? [`${subject} skip or repeat a scheduled run of ${name} when the clocks change in ${tz}`]
-    : []
 }
 
 /** Nodes agree by its name on who runs a process, and on which runs have started. */

@@ -35,11 +35,10 @@ export function describeProgramJudging(subject: Subject): readonly string[] {
   const { awaitsAnalysis, provesFirstNode } = planRules(policy)
   if (analysis === 'off' || (!awaitsAnalysis && !provesFirstNode))
     return [`${where}, only by ${always}: this plan waits for no metric`]
-  const isListed = metrics.some(({ name }) => name === errorsMetric.name)
   const planned = metrics
     .filter(({ name }) => name !== errorsMetric.name)
     .map(({ name }) => `the plan's metric ${name} if they record it`)
-  const { active, gaps } = errorsCheck(programs, isListed)
+  const { active, gaps } = errorsCheck(programs)
   const compared = [...active, ...planned]
   return [
     compared.length === 0
@@ -49,28 +48,21 @@ export function describeProgramJudging(subject: Subject): readonly string[] {
   ]
 }
 
-/** Libraries before 0.32.0 do not say what they record, and compare only what the plan lists. */
-function errorsCheck(
-  programs: readonly Program[],
-  isListed: boolean
-): { readonly active: readonly string[]; readonly gaps: readonly string[] } {
-  const count = (value: boolean | undefined): number =>
+function errorsCheck(programs: readonly Program[]): {
+  readonly active: readonly string[]
+  readonly gaps: readonly string[]
+} {
+  const count = (value: boolean): number =>
     programs.filter(({ recordsErrors }) => recordsErrors === value).length
-  const [recording, silent, old] = [count(true), count(false), count(undefined)]
+  const [recording, silent] = [count(true), count(false)]
   const of = (part: number): string => `${part} of ${programs.length}`
-  const mayRecord = programs.length === 0 || (isListed && old > 0)
+  const mayRecord = recording + silent === 0
   const unsure = mayRecord ? ['metric errors if they record it'] : []
   return {
     active: recording > 0 ? ['metric errors'] : unsure,
-    gaps: [
-      ...(silent > 0
+    gaps:
+      silent > 0
         ? [`${of(silent)} record no errors; to judge their work, call metric('errors', 0 or 1)`]
-        : []),
-      ...(old > 0 && !isListed
-        ? [
-            `${of(old)} have Upswell before 0.32.0, and compare errors only if gate.metrics lists it`
-          ]
-        : [])
-    ]
+        : []
   }
 }

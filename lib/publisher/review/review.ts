@@ -139,8 +139,6 @@ export interface ReviewOptions {
   readonly localPlatform: string
   /** Cache build metadata for comparison with the next release. */
   readonly remember: boolean
-  /** Whether a node is older than that version, if that is known. */
-  readonly hasOlderNodes?: ((version: string) => boolean | null) | undefined
   /** The nodes of every channel, if they were asked. */
   readonly nodes?: readonly NodeRow[] | undefined
 }
@@ -246,7 +244,7 @@ async function reviewArtifact(
   artifact: Artifact,
   options: ArtifactReviewOptions
 ): Promise<ArtifactReview> {
-  const { last, build, remember, trustState, isEncrypted, hasOlderNodes, policy, trust } = options
+  const { last, build, remember, trustState, isEncrypted, policy, trust } = options
   const pack = build && (await packBuild(publisher, build, artifact, { remember, isEncrypted }))
   const own = build && pack && { ...build, manifest: pack.manifest }
   const now = await readTree(publisher, artifact, own)
@@ -293,8 +291,7 @@ async function reviewArtifact(
         otaJson,
         file: now.processFile,
         previous: oldJson,
-        nowMs: publisher.clock.wallMs(),
-        mayHaveOlderNodes: (version) => hasOlderNodes?.(version) ?? true
+        nowMs: publisher.clock.wallMs()
       }),
     isComparedOtaJson: otaJson !== null && oldJson !== null,
     params: now.params && reviewParams(previous?.params ?? null, now.params),

@@ -1,4 +1,4 @@
-import { cpSync, renameSync, symlinkSync } from 'node:fs'
+import { cpSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
@@ -28,39 +28,48 @@ test('an old node joins with an invite that carries addresses', async (t) => {
   await t.execution(w.node(old, 'verify @a.invite'))
 })
 
-test('710d1f8 runs with an invite that names a TCP peer, and the publisher is warned', async (t) => {
+test('710d1f8 runs with an invite that names a TCP peer', async (t) => {
   const old = await released(release710d1f8)
   const w = new Workspace()
   t.teardown(() => w.close())
   await w.publish(current, `init --name a --solo --memory 64MiB ${LOOPBACK} +key`)
   const peer = `tcp://127.0.0.1:1#${'ab'.repeat(32)}`
-  const lines = await w.publish(current, `invite --slots 2 -o @a.invite --peers ${peer} +key`)
-  t.ok(JSON.stringify(lines).includes('nodes older than 0.14.0 find no peer'))
+  await w.publish(current, `invite --slots 2 -o @a.invite --peers ${peer} +key`)
   await w.node(current, 'join @a.invite --home @old')
   t.ok(await w.start(old.root, 'old'), 'its daemon starts')
 })
 
-test('253e776 ignores a release that it would fail, and b684761 installs it', async (t) => {
-  const w = new Workspace()
-  t.teardown(() => w.close())
-  await w.init(current)
-  writeData(w, 'site', 1)
-  const platform = `${process.platform}-${process.arch}`
-  const lines = await w.publish(current, `release @site-files --platform ${platform} --alone +key`)
-  t.ok(JSON.stringify(lines).includes('needs Upswell 0.2.0+b684761'), 'the publisher is told')
-  await w.publish(current, 'export -o @site.bundle')
-  for (const [slot, release] of [release253e776, releaseB684761].entries()) {
-    const [old, home] = [await released(release), release.name]
-    await w.node(old, `join @fleet.invite --slot ${slot} --home @${home}`)
-    const imported = await w.node(old, `import @site.bundle --home @${home}`)
-    t.is(JSON.stringify(imported).includes('"releases":[]'), home === '253e776', `${home} imports`)
-    await w.start(old.root, home)
+test(
+  'a node of 0.2.0 gets a release, keeps its app beside one that it cannot run, and is named',
+  { timeout: 540_000 },
+  async (t) => {
+    const old = await released(releaseB684761)
+    const w = new Workspace()
+    t.teardown(() => w.close())
+    await w.init(current)
+    writeData(w, 'site', 1)
+    await w.publish(current, 'release @site-files --plan fast --alone +key')
+    await w.publish(current, 'export -o @1.bundle')
+    await w.node(old, 'join @fleet.invite --slot 0')
+    await w.node(old, 'import @1.bundle')
+    const peers = `${LOOPBACK} --peers ${await w.start(old.root, 'node', ['--name', 'legacy'])}`
+    await w.settled('node', { 'running.label': 'site-1' })
+
+    writeData(w, 'site', 2)
+    const manifest = JSON.parse(w.read('site-files/ota.json')) as object
+    const requires = { daemon: '0.33' }
+    writeFileSync(w.path('site-files/ota.json'), JSON.stringify({ ...manifest, requires }))
+    const lines = await w.publish(
+      current,
+      `release @site-files --plan fast --seeds 1 ${peers} +key`
+    )
+    t.is(JSON.stringify(lines).match(/older than 0\.33\.0 on 1 node: legacy/g)?.length, 1)
+    await w.until('it asks for an upgrade', async () =>
+      JSON.stringify(await w.control('node', '/why')).includes('requires daemon')
+    )
+    t.is(w.read('node/data/index.html'), 'site-1')
   }
-  await w.settled('b684761', { 'running.label': 'site-1' })
-  t.is(w.read('b684761/data/index.html'), 'site-1')
-  t.ok(JSON.stringify(await w.control('253e776', '/why')).includes('there is no release'))
-  t.alike(w.events('253e776', 'edge'), [], 'and starts no upgrade')
-})
+)
 
 test(
   'a node of the last release and a new daemon under its launcher roll out releases together',

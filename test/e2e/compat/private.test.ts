@@ -34,7 +34,7 @@ test(
     await w.publish(old, 'rekey --alone +key')
     await w.publish(current, 'keys new --label next --memory 64MiB -o @next.card +key')
     const rotate = 'trust rotate --drop me --add @next.card --planned -o @t3.req --alone +key'
-    t.ok(JSON.stringify(await w.publish(current, rotate)).includes('Upswell before 0.9.0'))
+    await w.publish(current, rotate)
     t.absent((await release(current, 2)).includes('replace'), 'a planned rotation needs no more')
 
     const address = await w.start(old.root, 'old', ['--port', String(await reservePort())])

@@ -39,7 +39,6 @@ import { hasOpenQuestion, isStoppedByOutput } from '../../../publisher/release/s
 import { abortWithoutRollback } from '../../../publisher/review/one-way.ts'
 import { draftRetirement } from '../../../publisher/drafts/retire.ts'
 import { readKnownNodes, retentionMs } from '../../../publisher/members/known-nodes.ts'
-import { retirementSince } from '../../../core/records/authority/control.ts'
 import { continueDraft } from '../cosigning/continue-draft.ts'
 import { findReportingKeys } from '../../../publisher/members/reporting-keys.ts'
 
@@ -105,9 +104,6 @@ export async function retireChannel(context: CommandContext): Promise<CommandRes
   )
   if (followers.length > 0)
     out.warn(`${pluralize(followers.length, 'node')} followed ${channel} in the last week`)
-  out.warn(
-    `Upswell before ${retirementSince} keeps the channel: upgrade all nodes, seeders and publishers first`
-  )
   const text = `${draftName(draft)} retires channel ${channel}: its nodes keep their app, and new ones install nothing`
   return await publishDecision(context, publisher, {
     draft,

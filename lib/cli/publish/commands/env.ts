@@ -143,10 +143,8 @@ async function change(
   const draft = await continueDraft(context, home, fresh, { sealed })
   if (draft.body.tag !== 'variables')
     throw new OtaError('INTERNAL', 'expected a change of variables')
-  // If the servers are known, the notes below name those that are too old.
-  const hasOlderNodes = (): false | null => (servers === null ? null : false)
   const { variables } = draft.body
-  const { data, lines } = describeChange(out, variables, authority.trustState, hasOlderNodes)
+  const { data, lines } = describeChange(out, variables, authority.trustState)
   warnOfExposure(context, authority.trustState)
   const otherChannels = warnOfOtherChannels(out, current, channel, data.set)
   // Before the first release there may be no peer, and the change then travels with that release.
@@ -262,7 +260,7 @@ async function consultFleet(
     const hasSeeder = (await readSeederRecord(publisher)) !== null
     // The home's own seeder answers whether or not it has a peer.
     const isHeard = sync === 'synced' && (!hasSeeder || observer.nodes.read().nodes.length > 0)
-    const servers = isHeard ? channelServers(home, view, channel) : null
+    const servers = isHeard ? channelServers(view, channel) : null
     const silence = sync === 'synced' ? 'no node answered' : whyUnsynced(view)
     return { fleet: fleetView(home, view), servers, sync, hasSeeder, silence }
   })

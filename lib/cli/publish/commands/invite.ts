@@ -13,7 +13,6 @@ import { warnOfRecordSize } from '../../../publisher/private/record-warnings.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import {
   addressesOf,
-  isTcpAddress,
   type InviteAddresses
 } from '../../../core/records/authority/invite-addresses.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -132,11 +131,6 @@ export async function issueInvites(
   if (hosts.length > 0) out.note(`its nodes connect to ${hosts.join(', ')}`)
   else if (addresses.bootstrap?.length === 0) {
     out.warn('the invite names no peer and no DHT: pass --peers, or --advertise with --port')
-  }
-  if (hosts.some(isTcpAddress)) {
-    const isOnlyWay = addresses.bootstrap?.length === 0 && hosts.every(isTcpAddress)
-    const effect = isOnlyWay ? 'find no peer with this invite' : 'ignore its tcp:// peers'
-    out.warn(`nodes older than 0.14.0 ${effect}: upgrade Upswell on them first`)
   }
 }
 

@@ -3,7 +3,6 @@ import { escapeText, listFirst } from '../../../core/base/format-text.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { formatSize, SECOND } from '../../../core/base/units.ts'
 import { printable } from '../../../daemon/status/failure-details.ts'
-import { remoteSince } from '../../../core/records/frames/remote.ts'
 import { processSelector } from '../../../core/trust/process-selector.ts'
 import { fromZ32, toShortZ32 } from '../../../core/trust/z32.ts'
 import { LogMerger, type MergedLine } from '../../../publisher/remote/log-merger.ts'
@@ -130,7 +129,7 @@ function reportSilence({ out }: CommandContext, remote: RemoteNodes, merger: Log
     }
   )
   if (silent.length > 0) {
-    const hint = `it is offline, older than ${remoteSince} or connected only through older nodes, or a clock is over an hour wrong`
+    const hint = 'it is offline, or a clock is over an hour wrong'
     errors.push(new OtaError('TIMEOUT', `no answer from ${listFirst(silent, 8)}`, { hint }))
   }
   const fatal = silent.length + refusing.length === nodes.length ? errors.shift() : undefined

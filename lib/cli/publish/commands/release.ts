@@ -81,9 +81,8 @@ export async function release(context: CommandContext): Promise<CommandResult> {
     const needs = new Map(
       all.flatMap(({ required }) => (required ? [[required.version, required]] : []))
     )
-    const hasStopLimit = all.some(({ otaJson }) => otaJson.handover.maxUnavailable !== undefined)
     for (const need of needs.values())
-      await warnOfOlderNodes(context, session, settings.channel, { ...need, hasStopLimit })
+      await warnOfOlderNodes(context, session, settings.channel, need)
     for (const tree of all) {
       const { file } = await finishPack(context, publisher, tree, {
         ...patches,

@@ -3,7 +3,6 @@ import { OtaError } from '../../../core/base/errors.ts'
 import { escapeText, listFirst, pluralize } from '../../../core/base/format-text.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 import { countServers } from '../../../core/problems/name-nodes.ts'
-import { remoteSince } from '../../../core/records/frames/remote.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import { restartNode, type RestartResult } from '../../../publisher/remote/restart-node.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -18,10 +17,7 @@ const failures: Readonly<
 > = {
   failed: ['HEALTH_FAILED', ''],
   refused: ['NOT_ELIGIBLE', 'it refuses; '],
-  silent: [
-    'TIMEOUT',
-    `it does not answer, and may be offline, older than ${remoteSince} or connected only through older nodes`
-  ],
+  silent: ['TIMEOUT', 'it does not answer, and may be offline'],
   late: ['TIMEOUT', 'it has not finished in time']
 }
 

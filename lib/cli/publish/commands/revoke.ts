@@ -29,7 +29,6 @@ import { openHome, syncOpenHome, type SyncedHome } from '../home.ts'
 import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
 import { confirmVerdicts } from '../variables/confirm-verdicts.ts'
 import { warnOfExposedVariables } from '../variables/review.ts'
-import { isMerged, mergedRevokesSince } from '../../../core/trust/merged-revokes.ts'
 import { draftMergedRevokes } from '../../../publisher/drafts/merge-revokes.ts'
 import { revokedSlotsOf } from '../../../core/trust/revocations.ts'
 import { readKnownNodes } from '../../../publisher/members/known-nodes.ts'
@@ -93,7 +92,6 @@ async function revokeTargets(
   const merged = draftMergedRevokes(trustState, keyInfo.key, { nowMs, inService, planned })
   const drafts =
     merged.length > 0 && planned.length > singleRevokesMax ? merged : [...planned, ...merged]
-  if (merged.length > 0) warnOfFirstMerge(context, trustState)
   const names = listFirst(
     targets.map((item) => formatTarget(context, item)),
     64
@@ -148,13 +146,6 @@ async function commitRevokes(
     // Already confirmed, so skip the countdown.
     await commitDraft({ ...context, yes: true }, publisher, commit)
   }
-}
-
-function warnOfFirstMerge({ out }: CommandContext, { revokes }: TrustState): void {
-  if (revokes.some(({ body }) => isMerged(body))) return
-  out.warn(
-    `revocations are merged from now on; Upswell older than ${mergedRevokesSince} can then miss some: upgrade all nodes, seeders and publishers`
-  )
 }
 
 /** A revoked slot is never free again. */

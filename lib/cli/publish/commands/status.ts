@@ -5,6 +5,7 @@ import { describeShare, countedNodes } from '../../../publisher/fleet/rollout-st
 import { takeSnapshot } from '../../../publisher/fleet/snapshot.ts'
 import type { FleetSnapshot, RolloutSummary } from '../../../publisher/fleet/types.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
+import { unsupportedNodesWarning } from '../../../publisher/members/reported-version.ts'
 import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { leadingRows } from '../../shared/outlook-rows.ts'
@@ -25,10 +26,11 @@ export async function status(context: CommandContext): Promise<CommandResult> {
   const { out } = context
   const home = await online(context, await openHome(context))
   const { publisher, authority } = home
-  const { fleet, whyNoPeers } = await withObserver(context, home, async (view) => {
+  const { fleet, whyNoPeers, statuses } = await withObserver(context, home, async (view) => {
     await view.sync('rollouts')
     const snapshot = takeSnapshot(view.observer, authority.trustState)
-    return { fleet: snapshot, whyNoPeers: view.session.whyNoPeers }
+    const reports = view.session.peer.gossip?.names.list() ?? []
+    return { fleet: snapshot, whyNoPeers: view.session.whyNoPeers, statuses: reports }
   })
   context.signal.throwIfAborted()
   if (fleet.trust?.warning) out.warn(fleet.trust.warning)
@@ -37,6 +39,8 @@ export async function status(context: CommandContext): Promise<CommandResult> {
   const result = out.conclude('status', fleet, out.completeHints(statusLines(fleet).join('\n')))
   // After the problems, which must stay on the first line.
   for (const warning of majorityWarnings(fleet.nodes)) out.warnOnStderr(warning)
+  const unsupported = unsupportedNodesWarning(statuses)
+  if (unsupported !== null) out.warnOnStderr(unsupported)
   return result
 }
 

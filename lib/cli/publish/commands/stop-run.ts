@@ -1,7 +1,6 @@
 import { OtaError } from '../../../core/base/errors.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { MINUTE } from '../../../core/base/units.ts'
-import { stopRunSince } from '../../../core/records/frames/remote.ts'
 import {
   describeNoRun,
   processNamePattern,
@@ -20,10 +19,7 @@ const patienceMs = 65 * MINUTE
 const failures = {
   failed: ['TIMEOUT', ''],
   refused: ['NOT_ELIGIBLE', 'it refuses; '],
-  silent: [
-    'TIMEOUT',
-    `it does not answer, and may be offline, older than ${stopRunSince} or connected only through older nodes`
-  ],
+  silent: ['TIMEOUT', 'it does not answer, and may be offline'],
   late: ['TIMEOUT', 'the run has not ended yet']
 } as const
 

@@ -126,7 +126,7 @@ type TrustEdits = Pick<
 
 async function writeTrustDraft(
   context: CommandContext,
-  { publisher, authority, sync, hasOlderNodes }: SyncedHome,
+  { publisher, authority, sync }: SyncedHome,
   edits: TrustEdits & { readonly choosesFeeds?: boolean }
 ): Promise<CommandResult> {
   const { flags, out } = context
@@ -153,10 +153,7 @@ async function writeTrustDraft(
   const next = request.body.trust
   if (!context.dryRun) await saveProposedTrust(publisher, next)
   const data = { trust: request.id, version: next.version, ...diffRoleMembers(before, next) }
-  const text = [
-    ...trustChanges(out, before, next, hasOlderNodes),
-    ...trustEffects(out, before, next)
-  ]
+  const text = [...trustChanges(out, before, next), ...trustEffects(out, before, next)]
   const signers = edits.add.filter(({ role }) => role === 'root' || role === 'release')
   const missing = describeMissingFeeds(
     next,

@@ -84,11 +84,11 @@ function noFailures(name: string, node: NodeRow, hasAnswered: boolean): OtaError
     return new OtaError('TIMEOUT', `${name} did not send its failures`, {
       hint: isProgram
         ? 'the program answers only while it is online'
-        : 'it is offline, older than 0.6.0 or connected only through older nodes; try "ota-node why" on it'
+        : 'it may be offline; try "ota-node why" on it'
     })
   }
   const hint = isProgram
-    ? 'the program can allow that with the option shareFailures, since Upswell 0.32.0'
+    ? 'the program can allow that with the option shareFailures'
     : 'its operator can allow that with policy.shareFailures = "on"'
   return new OtaError('NOT_ELIGIBLE', `${name} does not share its failures`, { hint })
 }

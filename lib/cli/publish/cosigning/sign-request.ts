@@ -145,7 +145,7 @@ async function reviewRequest(
     publisher,
     pool: peer.pool,
     statuses,
-    hasOlderNodes: olderNodesCheck(trustState, observer.nodes.read(), statuses),
+    hasOlderNodes: olderNodesCheck(observer.nodes.read(), statuses),
     nodes: observer.nodes.read().nodes,
     followers: body.tag === 'release' ? countFollowers(session, body.release.channel) : null
   })

@@ -22,7 +22,6 @@ import {
   requirementsOf,
   requirementsTag
 } from '../../../core/records/authority/requirements-extension.ts'
-import { installerSince } from '../../../core/records/ota-json/editor-forms.ts'
 import { reportersTag } from '../../../core/records/authority/reporters-extension.ts'
 import type { Difference, FileChanges, FileLine } from '../../../core/artifact/diff.ts'
 import { withoutDefaults } from '../../../publisher/review/default-changes.ts'
@@ -350,12 +349,7 @@ function installerRows({ release, artifacts }: ReleaseReview): readonly Row[] {
   const versions = [...new Set(stated.map((one) => one?.installer ?? ''))].filter(Boolean)
   if (versions.length === 0) return []
   const least = escapeText(versions.join(' or '))
-  return [
-    main('installer', `${least} or newer; other installations keep their version`),
-    warning(
-      `libraries before ${installerSince} ignore requires.installer, and install the release; to hold them back too, set requires.daemon to ${installerSince}`
-    )
-  ]
+  return [main('installer', `${least} or newer; other installations keep their version`)]
 }
 
 /** Describes the shadow runs, attestations, votes, endorsement and draw a release requires. */

@@ -4,6 +4,7 @@ import type { PoolView } from '../../../core/evidence/pool-view.ts'
 import type { Artifact, Release } from '../../../core/records/authority/release.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import type { NodeRow } from '../../../publisher/fleet/types.ts'
+import { unsupportedNodesWarning } from '../../../publisher/members/reported-version.ts'
 import type { OlderNodesCheck } from '../../../publisher/fleet/node-versions.ts'
 import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import {
@@ -21,7 +22,6 @@ import { toHex, type Bytes } from '../../../core/base/bytes.ts'
 import {
   type Control,
   retirementOf,
-  retirementSince,
   retirementTag,
   acceptedOutput,
   acceptsGuesses,
@@ -112,6 +112,8 @@ export async function showReview(
     out.note(`checked against ${subject}: this machine cannot tell whether it is current`)
   }
   warnOfSecrets(out, secrets)
+  const unsupported = unsupportedNodesWarning(input.statuses ?? [])
+  if (unsupported !== null) out.warn(unsupported)
   if (draft.body.tag === 'trust' && input.trustState !== null) {
     const { warnOfEnrolChanges } = await import('../../../publisher/operations/enrol-warnings.ts')
     warnOfEnrolChanges(context, input.trustState, draft.body.trust)
@@ -167,8 +169,7 @@ async function render(
       const { data, lines } = (await import('../variables/review.ts')).describeChange(
         out,
         body.variables,
-        trustState,
-        input.hasOlderNodes
+        trustState
       )
       return {
         data: { ...data, change: draft.id },
@@ -187,13 +188,13 @@ async function render(
 
 /** Empty if the nodes were not asked. */
 async function describeBrokenMembers(
-  { publisher, trustState, pool, nodes, statuses }: ReviewInput,
+  { publisher, trustState, pool, nodes }: ReviewInput,
   release: Release
 ): Promise<readonly string[]> {
   if (!trustState || !pool || !nodes) return []
   const { brokenMemberLines } = await import('../../../publisher/review/broken-members.ts')
   const nowMs = publisher.clock.wallMs()
-  return brokenMemberLines({ trustState, pool, nowMs, nodes, statuses }, release)
+  return brokenMemberLines({ trustState, pool, nowMs, nodes }, release)
 }
 
 async function describeGroups(
@@ -219,7 +220,7 @@ async function showRelease(
   const { publisher, draft, trustState, trust, pool } = input
   const { hasOlderNodes } = input
   const { release, name, builds } = shown
-  const known = { trustState, trust, pool, builds, hasOlderNodes, nodes: input.nodes }
+  const known = { trustState, trust, pool, builds, nodes: input.nodes }
   const options = { ...known, localPlatform: thisPlatform(), remember: !dryRun }
   const review = await reviewRelease(publisher, release, options)
   const files = release.artifacts.reduce((sum, { entries }) => sum + entries, 0)
@@ -270,7 +271,7 @@ function mayLeaveNodes({ release, last }: ReleaseReview, hasOlderNodes?: OlderNo
 
 async function showTrust(
   { out }: CommandContext,
-  { draft, hasOlderNodes }: ReviewInput,
+  { draft }: ReviewInput,
   next: Trust,
   before: Trust | null
 ): Promise<RenderedReview> {
@@ -281,7 +282,7 @@ async function showTrust(
   const changes =
     before === null
       ? ['no earlier trust available for comparison']
-      : [`against trust ${before.version}:`, ...trustChanges(out, before, next, hasOlderNodes)]
+      : [`against trust ${before.version}:`, ...trustChanges(out, before, next)]
   const compared = version === 1 ? null : before
   return {
     data: { trust: draft.id, version, epoch, expiresMs, ...memberDiff },
@@ -337,7 +338,6 @@ const EFFECTS: Readonly<Record<Control['action'], string>> = {
     'waiting is skipped and a rise in resource use is accepted; the first bake, a halt and the signed plan are not'
 }
 
-const widenAllSince = '0.13.0'
 const widenAllEffect =
   'every node upgrades now, half at a time, without stages or a shadow run; a halt still stops it'
 
@@ -356,21 +356,13 @@ function controlName(out: Output, control: Control): string {
 
 /** Formats a control statement for review. */
 function controlLines(out: Output, control: Control, input: ReviewInput): string[] {
-  const { trustState, hasOlderNodes } = input
+  const { trustState } = input
   const { action, reason, exclude, lifts, floor } = control
-  const forOlderNodes = (version: string, effect: string): string[] =>
-    out.options.long || hasOlderNodes?.(version) !== false
-      ? [`  nodes older than ${version} ${effect}`]
-      : []
   const retired = retirementOf(control)
   if (retired !== null) {
     return [
       `retirement of channel ${retired.channel}, up to epoch ${retired.epoch} seq ${retired.seq}`,
       '  its nodes keep their app, new ones install nothing, and its releases are deleted',
-      ...forOlderNodes(
-        retirementSince,
-        `take it for a pause of ${releaseText(out, control.release, trustState)}`
-      ),
       ...(reason === '' ? [] : [`  reason "${escapeText(reason)}"`]),
       ...extLines(control.ext, retirementTag)
     ]
@@ -381,10 +373,7 @@ function controlLines(out: Output, control: Control, input: ReviewInput): string
   const effect = (aborted && abortWithoutRollback(input, aborted, floor)) ?? EFFECTS[action]
   const lines = [
     `${action} of ${releaseText(out, control.release, trustState)}`,
-    `  ${isForAll ? widenAllEffect : effect}`,
-    ...(isForAll
-      ? forOlderNodes(widenAllSince, 'take it as an ordinary widen, and keep their pace')
-      : [])
+    `  ${isForAll ? widenAllEffect : effect}`
   ]
   if (out.options.long || action === 'resume')
     lines.push(

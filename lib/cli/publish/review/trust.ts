@@ -6,7 +6,6 @@ import { formatAge } from '../../../core/base/quantities.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import { explainTrust } from '../../../publisher/drafts/initial-trust.ts'
-import type { OlderNodesCheck } from '../../../publisher/fleet/node-versions.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import type { Ext } from '../../../core/records/codec/collections.ts'
 import type { Output } from '../../shared/output.ts'
@@ -15,7 +14,6 @@ import { formatTime } from '../../../host/system/date-time.ts'
 import {
   externalReadersOf,
   isPrivate,
-  privacySince,
   privacyTag
 } from '../../../core/records/authority/privacy.ts'
 import { keptChangesOf, keptChangesTags } from '../../../core/records/authority/kept-changes.ts'
@@ -91,12 +89,7 @@ export function trustEffects(out: Output, before: Trust | null, next: Trust): re
   return explainTrust(next).filter((line) => !known.includes(line))
 }
 
-export function trustChanges(
-  out: Output,
-  before: Trust,
-  next: Trust,
-  hasOlderNodes?: OlderNodesCheck
-): string[] {
+export function trustChanges(out: Output, before: Trust, next: Trust): string[] {
   const lines = [...memberChanges(out, before, next), ...thresholdChanges(before, next)]
   for (const feed of next.feeds) {
     if (!before.feeds.some((other) => equal(other, feed))) lines.push(`  + feed ${out.id(feed)}`)
@@ -115,10 +108,6 @@ export function trustChanges(
   addChange('membership', next.membership, before.membership)
   addChange('access', next.access, before.access)
   addChange('releases', visibility(next), visibility(before))
-  const mayBeOlder = out.options.long || hasOlderNodes?.(privacySince) !== false
-  if (isPrivate(next) && !isPrivate(before) && mayBeOlder) {
-    lines.push(`    nodes before Upswell ${privacySince} keep their app until they are updated`)
-  }
   const details = (trust: Trust) => [...readerLines(out, trust), ...keptLines(out, trust)]
   const known = details(before)
   lines.push(...details(next).flatMap((line) => (known.includes(line) ? [] : `  + ${line}`)))

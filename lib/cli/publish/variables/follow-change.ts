@@ -8,7 +8,7 @@ import type { TrialReport } from '../../../core/evidence/change-trials.ts'
 import { describeVariables } from '../../../core/problems/fault-text.ts'
 import { normaliseEntries } from '../../../core/records/authority/signature-entries.ts'
 import { encodeStatement, type Entry } from '../../../core/records/authority/statement.ts'
-import { confirmationsSince, variablesSince } from '../../../core/records/authority/variables.ts'
+import { variablesSince } from '../../../core/records/authority/variables.ts'
 import type { StatusReport } from '../../../core/records/status-report.ts'
 import type { BoxPair } from '../../../core/trust/private/box.ts'
 import { openValues } from '../../../core/trust/private/variable-values.ts'
@@ -73,11 +73,7 @@ export function fleetView(
   }
 }
 
-export function channelServers(
-  { authority }: PublisherHome,
-  { observer, peer }: Observation,
-  channel: string
-): ChannelServers {
+export function channelServers({ observer, peer }: Observation, channel: string): ChannelServers {
   const statuses = new Map(peer.gossip?.names.list().map((status) => [toZ32(status.key), status]))
   const rows = observer.nodes
     .read()
@@ -91,9 +87,7 @@ export function channelServers(
       ? []
       : [{ key: status.key, name: escapeText(name), report: status.report }]
   })
-  const current = online.filter(({ report }) =>
-    isNewEnough(authority.trustState, report, variablesSince)
-  )
+  const current = online.filter(({ report }) => isNewEnough(report, variablesSince))
   return {
     current,
     older: online.filter((server) => !current.includes(server)).map(({ name }) => name),
@@ -143,7 +137,7 @@ export async function followChange(
       throw failure(observation, reports, progress)
     }
     if (progress.state !== 'waiting' && progress.state !== 'reverting') {
-      refuseLacking(home, progress, servers)
+      refuseLacking(progress)
       if (progress.state === 'applied') await confirm(following, 'passed')
       warnOfRivals(context, own, changes)
       return conclude(context, progress, servers)
@@ -176,7 +170,7 @@ function look({ id, channel, reader, home, observation }: Following) {
       hint: 'the nodes get the values of that change; to replace them, repeat this command'
     })
   }
-  const servers = channelServers(home, observation, channel)
+  const servers = channelServers(observation, channel)
   const reports = observation.peer.pool.trials.reports(own.known)
   const progress = changeProgress(id, own.verdict, reports, servers.current)
   return { own, changes, servers, reports, progress }
@@ -199,22 +193,16 @@ async function confirm(following: Following, verdict: Verdict): Promise<void> {
     await sleep(clock, pollMs, context.signal)
     context.signal.throwIfAborted()
     const { servers, progress } = look(following)
-    const isHeld = servers.current
-      .filter((server) => knowsConfirmations(home, server))
-      .every((server) => hasChange(server, draft.id))
+    const isHeld = servers.current.every((server) => hasChange(server, draft.id))
     const isOver = clock.steadyMs() >= endMs
     if (verdict === 'failed' ? isHeld || isOver : isHeld && progress.state === 'applied') return
     if (!isOver) continue
-    refuseLacking(home, progress, servers)
+    refuseLacking(progress)
     if (isHeld && progress.state === 'waiting') return
     throw new OtaError('TIMEOUT', 'the change has passed, but not every node has confirmed that', {
       hint: 'keep the previous values valid until "ota-publish status" lists no problem'
     })
   }
-}
-
-function knowsConfirmations({ authority }: PublisherHome, { report }: ReportingServer): boolean {
-  return isNewEnough(authority.trustState, report, confirmationsSince)
 }
 
 /** Null unless a node asks whether an effect of the change is intended. */
@@ -279,13 +267,8 @@ function failure(
   })
 }
 
-function refuseLacking(
-  home: PublisherHome,
-  { state, stuck }: ChangeProgress,
-  { current }: ChannelServers
-): void {
-  // An older server also says so if its own settings have the same values.
-  if (state === 'overridden' && current.every((server) => knowsConfirmations(home, server))) {
+function refuseLacking({ state, stuck }: ChangeProgress): void {
+  if (state === 'overridden') {
     throw new OtaError('HEALTH_FAILED', overriddenText, {
       hint: "the change is published, and applies once you remove the names from a node's settings"
     })

@@ -3,14 +3,9 @@ import { OtaError } from '../../../core/base/errors.ts'
 import { escapeText, listFirst, pluralize } from '../../../core/base/format-text.ts'
 import { toHex } from '../../../core/base/bytes.ts'
 import { changeRef, channelChanges } from '../../../core/trust/state/variable-changes.ts'
-import {
-  isForced,
-  variablesSince,
-  type VariableChange
-} from '../../../core/records/authority/variables.ts'
+import { isForced, type VariableChange } from '../../../core/records/authority/variables.ts'
 import { openValues } from '../../../core/trust/private/variable-values.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
-import type { OlderNodesCheck } from '../../../publisher/fleet/node-versions.ts'
 import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { exposedNames, readersOf } from '../../../publisher/variables/readers.ts'
 import type { Output } from '../../shared/output.ts'
@@ -62,22 +57,7 @@ function verdictLines(
   return [...lines, `states the verdict on ${pluralize(unknown, 'change')} that this home lacks`]
 }
 
-/** An unknown fleet gets the warning once: with the first change of a channel that has releases. */
-function mayMissChange(
-  { channel, seq }: VariableChange,
-  trustState: TrustState | null,
-  hasOlderNodes: boolean | null
-): boolean {
-  const hasReleases = trustState?.releases.some(({ body }) => body.channel === channel) ?? true
-  return hasOlderNodes ?? (seq === 1 && hasReleases)
-}
-
-export function describeChange(
-  out: Output,
-  change: VariableChange,
-  trustState: TrustState | null,
-  hasOlderNodes?: OlderNodesCheck
-) {
+export function describeChange(out: Output, change: VariableChange, trustState: TrustState | null) {
   const { channel, seq, edits, head } = change
   const readers = trustState && readersOf(trustState, channel)
   const named = (isUnset: boolean): string[] =>
@@ -85,14 +65,12 @@ export function describeChange(
   const [set, unset] = [named(false), named(true)]
   const { long } = out.options
   const usualTrial = long ? ['one node tries it first'] : []
-  const mayMiss = mayMissChange(change, trustState, hasOlderNodes?.(variablesSince) ?? null)
   const lines = [
     ...(set.length > 0 ? [`sets ${set.join(', ')}`] : []),
     ...(unset.length > 0 ? [`removes ${unset.join(', ')}`] : []),
     ...verdictLines(change, trustState),
     ...readerLines(out, trustState, channel),
-    ...(isForced(change) ? ['it applies without a trial'] : usualTrial),
-    ...(long || mayMiss ? [`nodes older than ${variablesSince} keep their app without it`] : [])
+    ...(isForced(change) ? ['it applies without a trial'] : usualTrial)
   ]
   return {
     data: { channel, seq, set, unset, readers: readers && { ...readers } },

@@ -53,13 +53,3 @@ export function withAnalysisTerms(ext: readonly Ext[], terms: AnalysisTerms): re
   const tag = terms.policy === 'require' ? policyTags.requiredAnalysis : policyTags.analysis
   return [...ext, { tag, bytes }].toSorted((a, b) => a.tag - b.tag)
 }
-
-/** Moves the terms, unchanged, to the critical tag. Nodes that cannot measure then hold the release. */
-export function withCriticalAnalysisTerms(ext: readonly Ext[]): readonly Ext[] {
-  if (ext.some(({ tag }) => tag === policyTags.requiredAnalysis)) return ext
-  const bytes =
-    ext.find(({ tag }) => tag === policyTags.analysis)?.bytes ??
-    encodeWhole(codec, defaultAnalysisTerms, 'analysis')
-  const others = ext.filter(({ tag }) => tag !== policyTags.analysis)
-  return [...others, { tag: policyTags.requiredAnalysis, bytes }].toSorted((a, b) => a.tag - b.tag)
-}

@@ -73,8 +73,6 @@ export function acceptsGuesses(value: Pick<Control, 'ext'>): boolean {
   return value.ext.some(({ tag }) => tag === acceptedGuesses.tag)
 }
 
-export const retirementSince = '0.16.0'
-
 /** It repeats what a new home needs of the dropped releases, so that no number is used again. */
 export type Retirement = Infer<typeof retirement>
 const retirement = struct({ channel: name, epoch: uint, seq: u32, nextDraw: u32 })

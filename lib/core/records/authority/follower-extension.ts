@@ -6,8 +6,6 @@ import { readPolicyExtension } from './approval-extensions.ts'
 import type { Policy } from './policy.ts'
 import { policyTags } from './statement-body.ts'
 
-export const followerSpreadSince = '0.31.0'
-
 /** The period after completion over which followers upgrade. 0 if the plan sets none. */
 export function followerSpreadOf({ ext }: Pick<Policy, 'ext'>): number {
   const value = readPolicyExtension(ext, policyTags.followerSpread, ms)

@@ -7,8 +7,6 @@ import { bool, key, u16 } from '../codec/primitives.ts'
 import { slotClaim } from './revoked-claims.ts'
 import type { Trust } from './trust.ts'
 
-/** The first version that counts the members of a kept invite. */
-export const keptInvitesSince = '0.9.0'
 /** One value, cut into extensions. They are not critical, so older nodes still follow the trust. */
 export const keptInvitesTags = Array.from({ length: 12 }, (_, index) => 144 + index)
 const bytesMax = partBytes * keptInvitesTags.length

@@ -8,8 +8,6 @@ import { blob, key } from '../codec/primitives.ts'
 import { slotClaim } from './revoked-claims.ts'
 import type { Trust } from './trust.ts'
 
-/** The first version that reads it. Older nodes need a revoke that a current key has signed. */
-export const keptRevocationsSince = '0.32.0'
 /** Not critical, so older nodes still follow the trust. */
 export const keptRevocationsTags = Array.from({ length: 8 }, (_, index) => 165 + index)
 const bytesMax = partBytes * keptRevocationsTags.length

@@ -12,9 +12,6 @@ export const changeRefBytes = 16
 /** Above the variables of a channel, which may each have a change of their own. */
 const earlierChangesMax = 224
 
-/** The first version whose nodes keep a confirmed value whatever the app does, and know `--force`. */
-export const confirmationsSince = '0.19.0'
-
 /** An empty extension: the change has passed without a trial. Older nodes ignore it. */
 export const forcedChange: Ext = { tag: 128, bytes: new Uint8Array(0) }
 

@@ -14,12 +14,6 @@ import { blob, bool, fixed, id, key, ms, name, oneOf, uint } from '../codec/prim
 import { clipped } from '../status-report.ts'
 import { frameCodec } from './status.ts'
 
-/** The first version that answers and relays these requests. */
-export const remoteSince = '0.15.0'
-/** The first version that answers and relays the action `move`. */
-export const moveSince = '0.18.0'
-/** The first version that answers and relays the action `stop-run`. */
-export const stopRunSince = '0.25.0'
 /** Longer lines of an app are cut into several. */
 export const logLineBytesMax = 8 * KIB
 const sealedBytesMax = 40 * KIB

@@ -1,8 +1,5 @@
 /** What an isolated container gets from its host, and which parts of that the operator must allow. */
 
-/** The first version whose nodes isolate containers. */
-export const isolationSince = '0.10.0'
-
 export interface HostMount {
   readonly source: string
   readonly destination: string

@@ -83,9 +83,6 @@ export interface CommandScope {
   readonly isImage: boolean
 }
 
-/** The first version that takes a word such as curl's `%{http_code}` as text. */
-export const formatWordsSince = '0.25.0'
-
 export function hasFormatWord(argv: readonly string[]): boolean {
   return argv.some((word) => /%\{[A-Za-z_]+\}/.test(word.replaceAll(pathPlaceholders, ' ')))
 }

@@ -4,9 +4,6 @@ import type { ImageSection, OtaJson } from './types.ts'
 import { dockerCapabilities, otherCapabilities, type HostMount } from '../image/isolation.ts'
 import { GIB, MIB } from '../../base/units.ts'
 
-/** The first version whose nodes run images. */
-export const imagesSince = '0.7.0'
-
 const isolationKeys = [
   'isolated',
   'hostPorts',

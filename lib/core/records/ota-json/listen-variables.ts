@@ -3,9 +3,6 @@
  * not do: without a proxy, an app may already read that name, or get it from its own configuration.
  */
 
-/** The first version that sets them. */
-export const listenVariablesSince = '0.32.0'
-
 const namePattern = 'OTA_(?:ADDRESS|HOST|PORT)_[A-Z0-9_]+'
 const variableName = new RegExp(`^${namePattern}$`)
 

@@ -18,8 +18,6 @@ import type {
 /** Older nodes reject unknown keys unless they start with `x-`. */
 const formerKey = 'x-upswell-metrics'
 export const metricsKeys = ['metrics', formerKey] as const
-export const metricsSince = '0.30.0'
-export const metricCommandsSince = '0.31.0'
 export const readingsMax = 16
 
 export function readMetrics(

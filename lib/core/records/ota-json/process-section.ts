@@ -9,10 +9,6 @@ import { stopTargets } from './stop-target.ts'
 import type { FurtherProcess, OtaJson } from './types.ts'
 import { readHealth } from './service-sections.ts'
 
-/** The first version whose nodes run workers and scheduled jobs. */
-export const processesSince = '0.20.0'
-/** The first version whose nodes probe them. */
-export const processHealthSince = '0.23.0'
 export const processesMax = 16
 
 const countMax = 64

@@ -1,7 +1,6 @@
 /** The cron schedules of `processes`. */
 import { Cron, CronPattern } from 'croner'
 import { memoize } from '../../base/memoize.ts'
-import { DAY, HOUR } from '../../base/units.ts'
 
 export interface Schedule {
   /** Five fields, or a name such as `@daily`. */
@@ -13,11 +12,7 @@ export interface Schedule {
 /** The first version that follows cron at every change of the clocks, and that packs tabs. */
 export const cronRulesSince = '0.25.0'
 
-const yearMs = 366 * DAY
-
-const parsed = memoize(({ cron, tz }: Schedule) =>
-  parse({ cron: withListedTimes(cron), tz }, 'no-wildcard')
-)
+const parsed = memoize(({ cron, tz }: Schedule) => parse({ cron: withListedTimes(cron), tz }))
 
 /** The first time after `afterMs` at which a run is due; null if there is none. */
 export function nextDueMs(schedule: Schedule, afterMs: number): number | null {
@@ -25,15 +20,15 @@ export function nextDueMs(schedule: Schedule, afterMs: number): number | null {
 }
 
 /**
- * `fixedTimeRule` says which schedules make up for a time that the clocks skip, and run only once at
- * a time that they repeat. Under cron, those are the ones without a star in the minute or the hour.
+ * As under cron, a schedule without a star in the minute or the hour makes up for a time that the clocks
+ * skip, and runs only once at a time that they repeat.
  */
-function parse({ cron, tz }: Schedule, fixedTimeRule: 'no-wildcard' | 'single-value'): Cron {
+function parse({ cron, tz }: Schedule): Cron {
   const utcOffset = tz === 'UTC' ? 0 : offsetMinutes(tz)
   // Without a callback, no timer is started.
   return new Cron(cron, {
     mode: '5-part',
-    fixedTimeRule,
+    fixedTimeRule: 'no-wildcard',
     ...(utcOffset === null ? { timezone: tz } : { utcOffset })
   })
 }
@@ -77,23 +72,6 @@ export function spellingAsInCron(cron: string): string | null {
     weekday.startsWith('+') || [day, weekday].some((field) => /^[*?](?:,|$)/.test(field))
   if (needsBoth || ![day, weekday].some((field) => field.startsWith('*'))) return null
   return `${minute} ${hour} ${day} ${month} +${weekday}`
-}
-
-/** Whether nodes before `cronRulesSince` would skip or repeat a run at a clock change within a year. */
-export function differsOnOlderNodes(schedule: Schedule, nowMs: number): boolean {
-  if (schedule.tz === 'UTC') return false
-  const older = parse(schedule, 'single-value')
-  const noon = parse({ ...schedule, cron: '0 12 * * *' }, 'single-value')
-  let startMs = nowMs
-  while (startMs < nowMs + yearMs) {
-    const endMs = nextRunMs(noon, startMs) ?? Infinity
-    // Only a day of another length has a clock change.
-    for (let atMs = endMs - startMs === DAY ? endMs : startMs; atMs < endMs; atMs += HOUR / 4) {
-      if (nextRunMs(older, atMs) !== nextDueMs(schedule, atMs)) return true
-    }
-    startMs = endMs
-  }
-  return false
 }
 
 /** Why the expression cannot be used, or null. */

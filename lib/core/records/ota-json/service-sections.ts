@@ -115,12 +115,9 @@ function readPeers(field: Field): string {
   return field.fail(`expected an IP address, a CIDR block or "private", got "${text}"`)
 }
 
-export const verifySince = '0.22.0'
-
 /** As long as the shortest measurement, so that a slow pass does not delay a rollout. */
 const defaultVerifyMs = 120_000
 
-export const peerTestSince = '0.30.0'
 /** The path on which a tester's answer returns is kept a little longer than the maximum. */
 export const peerTestSeconds = { usual: 30, max: 120 }
 

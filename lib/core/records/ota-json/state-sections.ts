@@ -103,9 +103,6 @@ export function readPersist(field: Field): Persist {
   return { folders, files }
 }
 
-/** The first version that knows `writable`. */
-export const writableSince = '0.30.0'
-
 export function readWritableFolders(
   field: Field,
   persist: Field,

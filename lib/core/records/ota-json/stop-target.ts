@@ -4,9 +4,6 @@
 export const stopTargets = ['group', 'process'] as const
 export type StopTarget = (typeof stopTargets)[number]
 
-/** The first version that knows `stop.target`, and the `timeout` of a scheduled process. */
-export const stopTargetSince = '0.25.0'
-
 /** These programs and shell words end in their command, or pass signals on to it. */
 const launchers =
   /^(?:(?:env|exec|\w+=\S*|cd \S+ &&|(?:uv|poetry|pipenv) run|bundle exec|python[\d.]*(?: -[a-zA-Z]+)*) )*/

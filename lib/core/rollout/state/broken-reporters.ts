@@ -7,7 +7,7 @@ import { populationOf } from '../../evidence/stage-plan.ts'
 import type { Release } from '../../records/authority/release.ts'
 
 /** The first version that puts broken nodes first without being told to by the statement. */
-export const brokenFirstSince = '0.31.0'
+const brokenFirstSince = '0.31.0'
 
 /** Whether a node with this version of Upswell finds the broken nodes by itself. */
 export function ordersBrokenNodes(version: string): boolean {

@@ -62,7 +62,6 @@ test('a rotation keeps invites and revocations, and the old key can add none', s
   await team.must('a', 'revoke', 'file:web-1.invite:3', 'file:web-2.invite', '--alone')
   await team.must('a', 'keys', 'new', '--label', 'next', '-o', 'file:next.card')
   const warnings = await said(team, ...rotate, '--alone')
-  t.ok(/Upswell before 0\.9\.0 treats invite \w+ as ended/.test(warnings), warnings)
   t.absent(warnings.includes('revocations end'))
   await team.must('a', 'trust', 'propose', '-o', 'file:t3.req', '--alone')
 

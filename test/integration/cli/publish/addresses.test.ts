@@ -18,7 +18,7 @@ test('a needed version is named only if there may be an older node', async (t) =
     const { stdout, stderr } = await signers.run('a', 'release', 'build', '--dry-run', ...flags)
     return stdout + stderr
   }
-  t.ok((await output('--alone')).includes('release needs Upswell 0.5.0'))
+  t.ok((await output('--alone')).includes('Upswell 0.5.0 or newer'))
   const online = await output(...loopback)
   t.ok(online.includes('plan ') && !online.includes('0.5.0'), online)
 })

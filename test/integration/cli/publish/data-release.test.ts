@@ -38,20 +38,17 @@ test('data is released for any platform, with a warning if it stops a program', 
   writeFileSync(signers.file('site/ota.json'), `\ufeff${JSON.stringify(data)}\r\n`)
   const second = await signers.run('a', ...release('site'))
   t.is(second.exit, 0, 'a byte order mark is accepted')
-  t.ok(
-    second.stderr.includes('encoding of ota.json needs Upswell 0.2.0+b684761') &&
-      !second.stderr.includes('will stop')
-  )
+  t.absent(second.stderr.includes('will stop'))
 })
 
 test('signers see what activate needs, and older nodes hold it', slow, async (t) => {
   const signers = await solo(t)
   const activate = { run: ['systemctl', 'restart', 'shop'] }
   writeFileSync(signers.file('site/ota.json'), JSON.stringify({ ...data, activate }))
-  const { stdout, stderr } = await signers.run('a', ...release('site'))
+  const { stdout } = await signers.run('a', ...release('site'))
   const shown = ['usually root', "--allow-activate 'systemctl restart shop'", 'no health probe']
   for (const text of shown) t.ok(stdout.includes(text), text)
-  t.ok(stderr.includes('activate needs Upswell 0.7.0'), stderr)
+  t.ok(stdout.includes('Upswell 0.7.0 or newer'), stdout)
   const { trustState } = await requireAuthority(openContext(signers.person('a').home, {}))
   t.is(admittedReleases(trustState, 'stable')[0]?.body.policy.targeting.requires.daemon, '0.7.0')
 

@@ -153,7 +153,6 @@ test('an external root key removes an enroller, whatever other keys its home has
     const removal = 'trust propose --drop enrol=leaves -o file:t2.req --alone -y'.split(' ')
     const { exit, stderr } = await signers.run('h', ...removal, ...signWith('r'))
     t.is(exit, 0, stderr)
-    t.ok(stderr.includes('an enroller must run: ota-publish rekey'), 'older nodes are mentioned')
   }
 })
 

@@ -11,6 +11,5 @@ test("a co-signer's review names the installer, and who ignores it", async (t) =
   await signers.propose('a', 'r1')
   const { stdout } = await signers.run('b', 'review', 'file:r1.req')
   t.ok(/installer +2\.1 or newer; other installations keep their version/.test(stdout), stdout)
-  t.ok(stdout.includes('! libraries before 0.33.0 ignore requires.installer'))
   t.absent(/unknown field|older nodes keep/.test(stdout))
 })

@@ -78,8 +78,8 @@ test('a field that older nodes reject requires its version, and says so', slow, 
     health: { probe: { http: 'http:/', headers: { Host: 'shop.test' } } }
   })
   symlinkSync('.', signers.file('build/top'))
-  const { stderr } = await signers.run('a', ...release)
-  t.ok(stderr.includes('health.probe.headers needs Upswell 0.5.0'), stderr)
+  const { stdout } = await signers.run('a', ...release)
+  t.ok(stdout.includes('Upswell 0.5.0 or newer'), stdout)
   t.is(await requiredDaemon(signers), '0.5.0')
 })
 

@@ -51,8 +51,6 @@ test('the review shows schedules, compares by name, and warns', { timeout: 120_0
   for (const text of [
     'adds the process jobs',
     'write 30 2,14 */2 * +0',
-    'run of bill when the clocks change',
-    'zone of fixed is an offset',
     '02:30 +02:00',
     'x-ray does not run'
   ])

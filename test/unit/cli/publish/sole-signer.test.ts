@@ -2,8 +2,6 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
 import { olderNodesCheck } from '../../../../lib/publisher/fleet/node-versions.ts'
-import { openContext } from '../../../../lib/publisher/open-context.ts'
-import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import {
   InProcessSigners,
@@ -102,7 +100,7 @@ test('--long has the facts that a review leaves out', async (t) => {
     for (const fact of facts) t.ok(long.includes(fact) && !brief.includes(fact), fact)
   }
   await draft('env import values')
-  await check('one node tries it first', 'nodes older than', 'under trust 1')
+  await check('one node tries it first', 'under trust 1')
   await signers.propose('a', 'r')
   await check('external, schema 0, no migration program', 'encrypted for signers', 'older nodes')
   await signers.must('a', 'release', 'build', '--alone')
@@ -110,9 +108,6 @@ test('--long has the facts that a review leaves out', async (t) => {
   await check('under trust 1', 'resume number 0', 'epoch 1 seq 1')
   await draft('trust propose')
   await check('gossip protocol', 'feeds', 'may change keys', 're-sign from')
-  await draft('env import values')
-  const { stdout } = await signers.run('a', 'review', 'r.req', '--alone')
-  t.ok(stdout.includes('nodes older than'), 'a fleet that is not known may have such nodes')
 })
 
 test('an unknown fleet is warned of a required version once', async (t) => {
@@ -127,22 +122,21 @@ test('an unknown fleet is warned of a required version once', async (t) => {
   t.ok(await isWarned('1.2.0', '0.21.0'))
 })
 
-test('a fleet has no older nodes only if every node is known to be new enough', async (t) => {
-  const signers = await InProcessSigners.solo(t)
-  const { trustState } = await requireAuthority(openContext(signers.person('a').home, {}))
-  const check = (versions: readonly (string | undefined)[], sample = false) => {
-    const statuses = versions.map((version, index) => ({
-      key: new Uint8Array(32).fill(index),
-      report: { version, running: null }
-    }))
-    const nodes = statuses.map(({ key }) => ({ key: toZ32(key), ageMs: 0 }))
-    return olderNodesCheck(trustState, { nodes, sample } as never, statuses as never)('0.15.0')
-  }
-  t.is(check(['0.15.0', '0.22.0']), false)
-  t.is(check(['0.22.0', '0.14.0']), true)
-  t.is(check(['0.22.0', undefined]), true)
-  t.is(check(['0.22.0'], true), null)
-  t.is(check([]), null)
+const hasOlder = (versions: readonly (string | undefined)[], sample = false) => {
+  const statuses = versions.map((version, index) => ({
+    key: new Uint8Array(32).fill(index),
+    report: { version, running: null }
+  }))
+  const nodes = statuses.map(({ key }) => ({ key: toZ32(key), ageMs: 0 }))
+  return olderNodesCheck({ nodes, sample } as never, statuses as never)('0.15.0')
+}
+
+test('a fleet has no older nodes only if every node is known to be new enough', (t) => {
+  t.is(hasOlder(['0.15.0', '0.22.0']), false)
+  t.is(hasOlder(['0.22.0', '0.14.0']), true)
+  t.is(hasOlder(['0.22.0', undefined]), true)
+  t.is(hasOlder(['0.22.0'], true), null)
+  t.is(hasOlder([]), null)
 })
 
 const help = async (...words: string[]) =>

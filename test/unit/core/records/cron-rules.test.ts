@@ -5,11 +5,7 @@ import { plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
 import { fromText, toText } from '../../../../lib/core/base/bytes.ts'
 import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
-import {
-  differsOnOlderNodes,
-  nextDueMs,
-  spellingAsInCron
-} from '../../../../lib/core/records/ota-json/schedule.ts'
+import { nextDueMs, spellingAsInCron } from '../../../../lib/core/records/ota-json/schedule.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { seedFor } from '../../../support/publisher/simulation.ts'
 
@@ -123,14 +119,6 @@ test('a signed schedule keeps its days, and only one that differs from cron has 
   t.is(spellingAsInCron('0 0 */2 * 2'), '0 0 */2 * +2')
   for (const cron of ['@weekly', '0 0 */2 * *', '0 0 * * */2', '0 0 1-31/2 * 2', '0 0 */2 * +2'])
     t.is(spellingAsInCron(cron), null, cron)
-})
-
-test('older nodes differ only where a clock change affects one of several fixed times', (t) => {
-  const crons = ['30 2,14 * * *', '0 0-4/2 * * *', '30 2 * * *', '0 8,20 * * *', '* * * * *']
-  t.alike(
-    crons.filter((cron) => differsOnOlderNodes({ cron, tz: 'Europe/Berlin' }, startMs)),
-    crons.slice(0, 2)
-  )
 })
 
 test('an offset is a zone on every version of Node', (t) => {

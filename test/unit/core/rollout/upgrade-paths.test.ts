@@ -7,12 +7,10 @@ import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
 import { dataFormatExtension } from '../../../../lib/core/records/authority/data-format.ts'
 import { inServiceExtension } from '../../../../lib/core/records/authority/in-service-extension.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
-import type { StatusReport } from '../../../../lib/core/records/status-report.ts'
 import { releasesToSeed } from '../../../../lib/core/rollout/outcome/in-service.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { waitingState } from '../../../../lib/net/replica/wait-reason.ts'
-import { oneWayWarnings } from '../../../../lib/publisher/review/one-way.ts'
 import { decode, minimal } from '../../../support/core/records/ota-json-samples.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 import { makeArtifact } from '../../../support/core/statements.ts'
@@ -132,18 +130,4 @@ test('a node that stays on an aborted conversion is a problem, whose remedy is a
       'ota-publish release DIR'
     ]
   ])
-})
-
-test('the review names the nodes that are too old for oneWay', (t) => {
-  const { fleet, absent } = channelOf({ schema: 1 }, { schema: 2, from: [1] })
-  const statuses = ['0.30.0', '0.31.0'].map((version) => ({
-    key: absent.key,
-    report: { name: `on-${version}`, version, channel: 'stable', running: null } as StatusReport
-  }))
-  const { trustState } = fleet
-  const warnings = oneWayWarnings({ trustState, statuses }, trustState.releases[0]!.body)
-  t.ok(
-    warnings.some((text) => /^too old for state.oneWay.*: on-0.30.0$/.test(text)),
-    warnings.join()
-  )
 })

@@ -66,7 +66,7 @@ test('an invite carries TCP peers where older daemons do not read them', async (
     peers.join(),
     '-y'
   )
-  t.ok(stderr.includes('nodes older than 0.14.0 ignore its tcp:// peers'), stderr)
+  t.ok(stderr.includes('its nodes connect to'), stderr)
   const [home, invite] = [signers.file('node'), signers.file('invite')]
   const loaded = await readConfig({
     file: signers.file('none.toml'),

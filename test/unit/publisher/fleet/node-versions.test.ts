@@ -1,29 +1,24 @@
 import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
-import { isNewEnough } from '../../../../lib/publisher/members/reported-version.ts'
-import {
-  decodeStatusReport,
-  encodeStatusReport,
-  type StatusReport
-} from '../../../../lib/core/records/status-report.ts'
-import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
+import { DAY } from '../../../../lib/core/base/units.ts'
+import { encodeStatusReport } from '../../../../lib/core/records/status-report.ts'
+import { unsupportedNodesWarning } from '../../../../lib/publisher/members/reported-version.ts'
 import { makeReport } from '../../../support/publisher/dashboard/samples.ts'
 
-// Only a running release is looked up.
-const trustState = { held: new Map() } as unknown as TrustState
-
-function isAtLeast(version: string, fields: Partial<StatusReport>): boolean {
-  const report = decodeStatusReport(encodeStatusReport(makeReport({ ...fields, running: null })))
-  return isNewEnough(trustState, report, version)
+function node(name: string, version?: string, ageMs = 0) {
+  const report = makeReport({ name, ...(version !== undefined && { version }) })
+  return { key: new Uint8Array(32), report, ageMs }
 }
 
-test('a node is new enough only if its report shows that', (t) => {
+test('a report ends with the version of its node', (t) => {
   t.ok(toHex(encodeStatusReport(makeReport({ version: '0.9.0' }))).endsWith('018305302e392e30'))
-  t.ok(isAtLeast('0.5.0', { version: '0.9.0' }))
-  t.ok(isAtLeast('0.2.0+b684761', { version: '0.9.0' }))
-  t.absent(isAtLeast('0.10.0', { version: '0.9.0' }))
-  t.ok(isAtLeast('0.5.0', { sharesFailures: true }))
-  t.absent(isAtLeast('0.7.0', { sharesFailures: true }))
-  t.absent(isAtLeast('0.5.0', {}))
-  t.absent(isAtLeast('0.5.0', { version: 'junk' }))
+})
+
+test('one warning names the nodes before 0.33.0, unless they are long gone', (t) => {
+  const fine = [node('a', '0.33.0'), node('b', '0.34.0'), node('gone', '0.9.0', 2 * DAY)]
+  t.is(unsupportedNodesWarning(fine), null)
+  const old = [node('e\u001b', 'junk'), node('d'), node('c', '0.32.0')]
+  const warning = unsupportedNodesWarning([...fine, ...old]) ?? ''
+  t.ok(warning.includes('on 3 nodes: c, d'), warning)
+  t.absent(warning.includes('\u001b'))
 })

@@ -12,7 +12,7 @@ const stretched = plan({ followerSpread: '3d' })
 
 function review(total: number, facts: Partial<FollowerFacts> = {}) {
   const usual = { isFirst: false, isRollback: false, hasStopLimit: false }
-  return reviewFollowers({ ...usual, policy: plan(), count: { total, older: 0 }, ...facts })
+  return reviewFollowers({ ...usual, policy: plan(), count: { total }, ...facts })
 }
 
 test('the review says when followers upgrade', (t) => {
@@ -34,9 +34,6 @@ test('the review warns of followers that a setting does not cover', (t) => {
     [0, { hasStopLimit: true }, null],
     [0, { hasStopLimit: true, count: null }, null],
     [0, { policy: stretched, count: null }, /followerSpread has no effect/],
-    [0, { count: { total: 50, older: 7 } }, /before Upswell 0.31.0 \(7 known\) are not spread/],
-    [0, { count: { total: 5, older: 5 } }, null],
-    [0, { policy: stretched, count: { total: 0, older: null } }, /0.31.0 are not spread/],
     [500, { policy: asHotfix(stretched) }, /500 followers restart at nearly the same time/],
     [20, { policy: asHotfix(plan()) }, null]
   ]

@@ -23,8 +23,7 @@ test('the review names errors only where programs record and compare them', (t) 
   t.alike(describe([true, true]), [`in 2 programs with the library, by ${always}, metric errors`])
   t.alike(describe([false, undefined]), [
     `in 2 programs with the library, only by ${always}`,
-    "1 of 2 record no errors; to judge their work, call metric('errors', 0 or 1)",
-    '1 of 2 have Upswell before 0.32.0, and compare errors only if gate.metrics lists it'
+    "1 of 2 record no errors; to judge their work, call metric('errors', 0 or 1)"
   ])
   const policy = compilePlan('intermittent', { nodes: 1 })
   t.alike(describe([undefined], { policy }), [
