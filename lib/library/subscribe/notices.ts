@@ -10,6 +10,7 @@ import {
 } from '../../core/records/ota-json/requirements.ts'
 import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
 import { isRollbackRelease, rolledBackBy } from '../../core/rollout/plan/rollback-release.ts'
+import { includesId } from '../../core/rollout/state/input.ts'
 import { floors, refusals } from '../../core/trust/queries/release-permission.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -59,7 +60,8 @@ export function newerReleases(
 
 export function findNotices(decided: Decided, host: Host, installed: Installed): Notices {
   const { pending } = newerReleases(decided, installed.id)
-  const incompatible = pending[0] && findIncompatibility(pending[0], host)
+  const newest = pending.find(({ id }) => !includesId(id, decided.input.self.skipped))
+  const incompatible = newest && findIncompatibility(newest, host)
   const required = whyRequired(decided, pending, installed)
   return { ...(required && { required }), ...(incompatible && { incompatible }) }
 }

@@ -2,6 +2,7 @@ import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import { parseJoin } from '../../core/trust/join-string.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
+import type { FolderOwner } from '../../host/system/folder-owner.ts'
 import { EventStream } from './event-stream.ts'
 import { failureMessage } from './failure-notes.ts'
 import { SubscriptionMetrics } from './metrics/subscription-metrics.ts'
@@ -10,7 +11,11 @@ import type { Subscription, SubscribeOptions } from './subscribe-types.ts'
 import { subscribeOptionNames, checkOptionNames } from './option-names.ts'
 
 /** `subscribe` with injected I/O, whose types the public declarations must not import. */
-export function openSubscription(io: SubscriptionIo, options: SubscribeOptions): Subscription {
+export function openSubscription(
+  io: SubscriptionIo,
+  options: SubscribeOptions,
+  owner?: FolderOwner
+): Subscription {
   const network = toZ32(parseJoin(options.network).network)
   if (options.folder === '') throw new OtaError('USAGE', 'subscribe needs a folder')
   // Programs share one object with `check`, and a subscription waits without limit anyway.
@@ -18,7 +23,13 @@ export function openSubscription(io: SubscriptionIo, options: SubscribeOptions):
   const events = new EventStream()
   const metrics = new SubscriptionMetrics(io, options, events)
   const { node } = metrics
-  const opened = node.ready()
+  const open = async (): Promise<void> => {
+    owner?.require()
+    await node.ready().catch((error: unknown) => {
+      throw owner?.explain(error) ?? error
+    })
+  }
+  const opened = open()
   opened.catch((error: unknown) => events.end(error))
   const closing = new AbortController()
   const close = async (): Promise<void> => {

@@ -17,6 +17,9 @@ export interface ReleaseInfo {
   readonly bytes: number | null
 }
 
+/** The notes of a release that an update passes over. */
+export type ReleaseNotes = Pick<ReleaseInfo, 'label' | 'notes'>
+
 /** A requirement of a release that this installation does not meet. */
 export type Incompatibility = {
   readonly release: ReleaseInfo
@@ -281,6 +284,7 @@ export interface Subscription extends AsyncIterable<SubscriptionEvent> {
 
 /** The app's corestore. Upswell opens sessions on it and never closes it. */
 export interface OwnStore {
+  ready?(): Promise<unknown>
   session(): object
   replicate(stream: object): unknown
 }

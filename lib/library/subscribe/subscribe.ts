@@ -1,3 +1,4 @@
+import { folderOwner } from '../../host/system/folder-owner.ts'
 import { createIo } from './components.ts'
 import { openSubscription } from './open-subscription.ts'
 import type { SubscribeOptions, Subscription } from './subscribe-types.ts'
@@ -7,5 +8,5 @@ import type { SubscribeOptions, Subscription } from './subscribe-types.ts'
  * and the first iteration. Throws `USAGE` for an invalid join string.
  */
 export function subscribe(options: SubscribeOptions): Subscription {
-  return openSubscription(createIo(options), options)
+  return openSubscription(createIo(options), options, folderOwner(options.folder, 'trusted'))
 }

@@ -1,5 +1,6 @@
 import { equal } from '../../core/base/bytes.ts'
 import type { Condition } from '../../core/rollout/state/decision.ts'
+import { includesId } from '../../core/rollout/state/input.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { lacksReporters, noReportersText } from '../subscribe/missing-reporters.ts'
@@ -33,7 +34,8 @@ export function toCheckResult({ input, decision }: Reconciled): CheckResult {
     const release = toReleaseInfo(due, self.platform)
     return { status: 'available', release, reason: 'the release may be installed now' }
   }
-  const { newer, pending } = newerReleases({ input, decision }, node.running)
+  const { newer, pending: installable } = newerReleases({ input, decision }, node.running)
+  const pending = installable.filter(({ id }) => !includesId(id, self.skipped))
   const evaluated = pending.find(({ id }) => about !== null && equal(id, about))
   const awaited = evaluated ?? pending[0]
   if (awaited === undefined) {
@@ -42,7 +44,7 @@ export function toCheckResult({ input, decision }: Reconciled): CheckResult {
         ? 'the installed release was halted, and there is no replacement yet'
         : newer.length === 0
           ? 'there is no newer release'
-          : `newer releases were halted, failed here or are not for ${self.platform}`
+          : `newer releases were halted or skipped, failed here or are not for ${self.platform}`
     return { status: 'up-to-date', release: null, reason }
   }
   const obstacle = decision.conditions.find(({ ok }) => ok === false)

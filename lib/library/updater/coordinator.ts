@@ -1,4 +1,5 @@
 import { errorMessage } from '../../core/base/errors.ts'
+import { noop } from '../../core/base/noop.ts'
 import type { Clock } from '../../core/base/ports.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
 import { sleep } from '../../core/base/sleep.ts'
@@ -7,7 +8,7 @@ import type { FileLock } from '../../host/system/file-lock.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import type { OnlineSession, SessionDeps } from './io.ts'
 import { staysOnline } from './options.ts'
-import { offline, statusFile, statusFormat } from './shared-status.ts'
+import { offline, paused, statusFile, statusFormat } from './shared-status.ts'
 import type { UpdaterState } from './state.ts'
 import type { CheckResult, UpdateOptions } from './types.ts'
 
@@ -15,6 +16,11 @@ const defaultTimeoutMs = 10 * SECOND
 /** Delay before background work is retried after an error. */
 const retryMs = MINUTE
 const pollMs = 100
+/** How soon a call notices that another instance has paused. */
+const pauseWatchMs = SECOND
+/** The traffic that a pause may still cause, and the wait for another instance to go offline. */
+const holdMs = 2 * SECOND
+const leaveMs = 10 * SECOND
 
 /**
  * Lets one instance of the app be online at a time, since all share one identity. The others read
@@ -25,7 +31,11 @@ export class Coordinator {
   hasSeenRelease = false
   readonly #deps: SessionDeps
   readonly #clock: Clock
-  readonly #closed = new AbortController()
+  #isClosed = false
+  /** Of the checks and downloads under way, which a pause or `close` aborts. */
+  readonly #running = new Set<AbortController>()
+  /** A call of `setPaused` that is not stored yet. It holds for this instance even on a full disk. */
+  #choice: { readonly isPaused: boolean } | null = null
   /** Serializes going online and offline. */
   readonly #queue = new SerialQueue()
   readonly #calls = new Set<Promise<unknown>>()
@@ -38,6 +48,33 @@ export class Coordinator {
   constructor(deps: SessionDeps) {
     this.#deps = deps
     this.#clock = deps.io.clock
+  }
+
+  isPaused(state: Pick<UpdaterState, 'isPaused'>): boolean {
+    return this.#choice?.isPaused ?? state.isPaused === true
+  }
+
+  /** After a pause, it returns once no instance is online. Throws if the choice cannot be stored. */
+  async setPaused(isPaused: boolean): Promise<void> {
+    const { store } = this.#deps
+    const choice = (this.#choice = { isPaused })
+    if (isPaused) this.#abortAll()
+    else this.#connectAtMs = this.#downloadAtMs = 0
+    try {
+      await store.change((state) => ({ ...state, isPaused: isPaused || undefined }))
+      if (this.#choice === choice) this.#choice = null
+    } finally {
+      // A later call may have resumed already.
+      if (this.isPaused({ isPaused })) await this.#leave()
+    }
+    if (!isPaused) return
+    const untilMs = this.#clock.steadyMs() + leaveMs
+    const isOnline = (): Promise<boolean> =>
+      store.locked(async () => this.isPaused(await store.read()) && store.isHeld('network'))
+    while (this.#clock.steadyMs() < untilMs && (await isOnline())) {
+      await this.#leave()
+      await sleep(this.#clock, pollMs)
+    }
   }
 
   async check(options: UpdateOptions): Promise<CheckResult> {
@@ -68,6 +105,7 @@ export class Coordinator {
 
   /** One step of background work. A download continues after it returns. */
   async poll(state: UpdaterState): Promise<void> {
+    if (this.isPaused(state)) return await this.#leave()
     if (this.#clock.steadyMs() < this.#connectAtMs) return
     try {
       await this.#call(async () => {
@@ -76,7 +114,8 @@ export class Coordinator {
         const result = await this.#withDeadline(MINUTE, (signal) => session.poll(state, signal))
         if (result.status !== 'available' || (await this.#isInstalled(result.release))) return
         if (this.#download !== null || this.#clock.steadyMs() < this.#downloadAtMs) return
-        void this.#startDownload(session, result.release, this.#closed.signal)
+        const { release } = result
+        void this.#withDeadline(Infinity, (signal) => this.#startDownload(session, release, signal))
       })
     } catch (error) {
       this.#connectAtMs = this.#clock.steadyMs() + retryMs
@@ -85,10 +124,37 @@ export class Coordinator {
   }
 
   async close(): Promise<void> {
-    this.#closed.abort()
+    this.#isClosed = true
+    await this.#stopCalls()
+    await this.#disconnect()
+  }
+
+  #abortAll(): void {
+    for (const controller of this.#running) controller.abort()
+  }
+
+  async #stopCalls(): Promise<void> {
+    this.#abortAll()
     await Promise.allSettled(this.#calls)
     await this.#download
-    await this.#disconnect()
+  }
+
+  /** Goes offline for a pause, unless a call has begun since, which may follow a resume. */
+  async #leave(): Promise<void> {
+    if (this.#online === null) return
+    await this.#stopCalls()
+    await this.#queue.run(async () => {
+      if (this.#calls.size > 0 || this.#download !== null) return
+      const limit = new AbortController()
+      const cancel = this.#clock.after(holdMs, () => limit.abort())
+      await this.#online?.session.announceHold(limit.signal).catch(noop)
+      cancel()
+      await this.#closeSession()
+    })
+  }
+
+  async #readsPaused(): Promise<boolean> {
+    return this.isPaused(await this.#deps.store.read())
   }
 
   /** Without background work, the last call to end goes offline. */
@@ -107,10 +173,11 @@ export class Coordinator {
     const { store, options } = this.#deps
     const limitMs = timeoutMs ?? options.timeoutMs ?? defaultTimeoutMs
     return await this.#withDeadline(limitMs, async (signal) => {
-      while (!signal.aborted) {
+      while (!signal.aborted && !(await this.#readsPaused())) {
         const session = await this.#connect()
         if (session !== null) {
           const result = await session.check(signal)
+          if (signal.aborted && (await this.#readsPaused())) return paused
           this.hasSeenRelease ||= result.status !== 'offline' && session.hasReleases()
           return result
         }
@@ -118,7 +185,7 @@ export class Coordinator {
         if (shared !== null && shared.status !== 'offline') return shared
         await sleep(this.#clock, pollMs)
       }
-      return offline
+      return (await this.#readsPaused()) ? paused : offline
     })
   }
 
@@ -150,14 +217,14 @@ export class Coordinator {
     return current?.id === id || staged?.id === id
   }
 
-  /** Null if another instance is online. */
+  /** Null if another instance is online, and during a pause. */
   async #connect(): Promise<OnlineSession | null> {
     const { store } = this.#deps
     return await this.#queue.run(async () => {
-      if (this.#closed.signal.aborted) return null
+      if (this.#isClosed) return null
       if (this.#online !== null) return this.#online.session
       const lock = await store.locked(async () => {
-        if (store.isHeld('network')) return null
+        if (store.isHeld('network') || (await this.#readsPaused())) return null
         await store.disk.remove(store.path(statusFile))
         return store.tryLock(store.path('locks', 'network'))
       })
@@ -174,30 +241,39 @@ export class Coordinator {
   }
 
   async #disconnect(): Promise<void> {
-    await this.#queue.run(async () => {
-      const online = this.#online
-      this.#online = null
-      try {
-        await online?.session.close()
-      } finally {
-        online?.lock.close()
-      }
-    })
+    await this.#queue.run(() => this.#closeSession())
   }
 
-  /** The signal aborts after `limitMs` or at `close`. */
+  async #closeSession(): Promise<void> {
+    const online = this.#online
+    this.#online = null
+    try {
+      await online?.session.close()
+    } finally {
+      online?.lock.close()
+    }
+  }
+
+  /** The signal aborts after `limitMs`, at `close`, and at a pause by any instance. */
   async #withDeadline<T>(limitMs: number, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const controller = new AbortController()
-    const abort = (): void => controller.abort()
-    const cancel = this.#clock.after(limitMs, abort)
-    const closed = this.#closed.signal
-    if (closed.aborted) abort()
-    closed.addEventListener('abort', abort)
+    const cancel = this.#clock.after(limitMs, () => controller.abort())
+    let cancelWatch = noop
+    const watch = (): void => {
+      cancelWatch = this.#clock.after(pauseWatchMs, () => {
+        watch()
+        this.#readsPaused().then((isPaused) => isPaused && controller.abort(), noop)
+      })
+    }
+    watch()
+    if (this.#isClosed || this.#choice?.isPaused === true) controller.abort()
+    this.#running.add(controller)
     try {
       return await task(controller.signal)
     } finally {
       cancel()
-      closed.removeEventListener('abort', abort)
+      cancelWatch()
+      this.#running.delete(controller)
     }
   }
 }

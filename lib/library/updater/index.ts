@@ -7,7 +7,8 @@ export type {
   FailureCause,
   Incompatibility,
   Notices,
-  ReleaseInfo
+  ReleaseInfo,
+  ReleaseNotes
 } from '../subscribe/subscribe-types.ts'
 export type {
   CheckOptions,

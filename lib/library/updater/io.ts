@@ -10,14 +10,19 @@ import type { VersionStore } from './version-store.ts'
  */
 export type ProcessEnd = 'ok' | 'error' | 'crash' | 'closed-output'
 
+export type ExitListener = (end: ProcessEnd, exitCode?: number) => void
+
 /** What the updater needs from its machine besides a disk. A simulation replaces it. */
 export interface UpdaterIo {
   /** Its timers keep the process alive. */
   readonly clock: Clock
   /** Its timers do not. */
   readonly idleClock: Clock
+  /** Letters and digits that no other process has. */
+  readonly processName: string
   /** File operations that finish before they return, for an exiting process. They never throw. */
   readonly atExit: {
+    list(path: string): readonly string[]
     rename(from: string, to: string): void
     write(path: string, text: string): boolean
     append(path: string, text: string): void
@@ -26,7 +31,7 @@ export interface UpdaterIo {
    * Calls `listener` when the process exits, and also at a crash that the process survives. Replaces
    * the earlier listener with this key.
    */
-  onExit(key: string, listener: (end: ProcessEnd) => void): void
+  onExit(key: string, listener: ExitListener): void
   /**
    * Calls `listener` if the process is told to stop, by a signal that the app handles or, with
    * `always`, by any. Returns a function that ends the watch.
@@ -45,6 +50,8 @@ export interface OnlineSession {
   check(signal: AbortSignal): Promise<CheckResult>
   poll(state: UpdaterState, signal: AbortSignal): Promise<CheckResult>
   download(release: ReleaseInfo, signal: AbortSignal): Promise<void>
+  /** Tells the peers of a pause, so that no rollout waits for this installation. */
+  announceHold(signal: AbortSignal): Promise<void>
   /** Whether the channel has any release, also one that cannot be installed here. */
   hasReleases(): boolean
   close(): Promise<void>

@@ -1,11 +1,13 @@
 import { resolve } from 'node:path'
-import { OtaError } from '../../core/base/errors.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import { Coordinator } from './coordinator.ts'
 import { openStore } from './open-store.ts'
 import { realIo } from './real-io.ts'
+import { offline } from './shared-status.ts'
 import type { CheckOptions, CheckResult, Updater, UpdaterOptions } from './types.ts'
 import { AppUpdater } from './updater.ts'
+import type { VersionStore } from './version-store.ts'
 
 /**
  * Selects the version to run: a staged update, or the previous version if the last one failed. If
@@ -29,15 +31,26 @@ export async function openUpdater(options: UpdaterOptions): Promise<Updater> {
   } catch (error) {
     await updater.close()
     options.signal?.throwIfAborted()
-    throw error
+    throw store.owner.explain(error)
   }
 }
 
 /** Goes online, finds out whether an update may be installed, and goes offline again. */
 export async function check(options: CheckOptions): Promise<CheckResult> {
   const store = openStore(options)
+  try {
+    return await checkOnce(store, options)
+  } catch (error) {
+    // A tool that is run with sudo should work as it does without a network.
+    if (isOtaError(error) && 'owner' in error.facts) return { ...offline, reason: error.message }
+    throw store.owner.explain(error)
+  }
+}
+
+async function checkOnce(store: VersionStore, options: CheckOptions): Promise<CheckResult> {
   await store.open()
-  const { signal } = options
+  // Node warns of many listeners on one signal, but not of many signals that follow it.
+  const signal = options.signal && AbortSignal.any([options.signal])
   signal?.throwIfAborted()
   const coordinator = new Coordinator({
     io: realIo,

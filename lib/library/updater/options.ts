@@ -13,6 +13,7 @@ const optionTypes = {
   allowDowngrade: 'boolean',
   runValidation: 'boolean',
   ignoreActivate: 'boolean',
+  paused: 'boolean',
   validate: 'function'
 } as const
 

@@ -1,7 +1,15 @@
 /** The updater's I/O on a real machine, including the start of a detached check. */
 import type * as childProcess from 'node:child_process'
 import { createRequire } from 'node:module'
-import { appendFileSync, fstatSync, renameSync, statSync, writeFileSync, writeSync } from 'node:fs'
+import {
+  appendFileSync,
+  fstatSync,
+  readdirSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+  writeSync
+} from 'node:fs'
 import { uptime } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { noop } from '../../core/base/noop.ts'
@@ -10,10 +18,11 @@ import { addonError } from '../../host/system/addons.ts'
 import { realClock } from '../../host/system/clock.ts'
 import { isElectron } from '../../host/system/packaged-host.ts'
 import { bestEffort } from '../../host/system/system-errors.ts'
-import type { ProcessEnd, UpdaterIo } from './io.ts'
+import { updateLink } from './current-link.ts'
+import type { ExitListener, ProcessEnd, UpdaterIo } from './io.ts'
 import { watchStopSignals } from './stop-signals.ts'
 import type { UpdaterOptions } from './types.ts'
-import { updateLink } from './updater.ts'
+import { uniqueName } from './unique-name.ts'
 
 /** Carries the options to the detached process. Other users could read an invite in its arguments. */
 export const optionsVariable = 'UPSWELL_UPDATER_OPTIONS'
@@ -32,7 +41,15 @@ const clock: Clock = {
 export const realIo: UpdaterIo = {
   clock,
   idleClock,
+  processName: uniqueName(),
   atExit: {
+    list(path) {
+      try {
+        return readdirSync(path)
+      } catch {
+        return []
+      }
+    },
     rename: (from, to) => bestEffort(() => renameSync(from, to)),
     write(path, text) {
       let isWritten = false
@@ -63,9 +80,9 @@ export const realIo: UpdaterIo = {
   updateDetached
 }
 
-const exitListeners = new Map<string, (end: ProcessEnd) => void>()
+const exitListeners = new Map<string, ExitListener>()
 
-function onExit(key: string, listener: (end: ProcessEnd) => void): void {
+function onExit(key: string, listener: ExitListener): void {
   if (exitListeners.size === 0) {
     let failure: Exclude<ProcessEnd, 'ok'> = 'error'
     // Unlike `uncaughtException`, this event does not change what the process does next.
@@ -76,8 +93,9 @@ function onExit(key: string, listener: (end: ProcessEnd) => void): void {
       } else if (failure !== 'crash') failure = cause
     })
     process.on('exit', (code) => {
-      const end = Number(process.exitCode ?? code) === 0 ? 'ok' : failure
-      for (const notify of exitListeners.values()) notify(end)
+      const exitCode = Number(process.exitCode ?? code) >>> 0
+      for (const notify of exitListeners.values())
+        notify(exitCode === 0 ? 'ok' : failure, exitCode || undefined)
     })
   }
   exitListeners.set(key, listener)

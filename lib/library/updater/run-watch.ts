@@ -1,7 +1,7 @@
 import { noop } from '../../core/base/noop.ts'
 import { CheckSchedule } from './detached.ts'
 import type { ProcessEnd, SessionDeps } from './io.ts'
-import { RunRecord, startUpMs } from './runs.ts'
+import { otherInstances, RunRecord, startUpMs } from './runs.ts'
 import { afterRun, isFailing, isSuspect, type RunEnd, type UpdaterState } from './state.ts'
 
 type Deps = Pick<SessionDeps, 'io' | 'store' | 'options'>
@@ -13,6 +13,11 @@ export class RunWatch {
   readonly #schedule: CheckSchedule | null
   #run: { readonly record: RunRecord; readonly state: UpdaterState } | null = null
   #isConfirmed = false
+  /** No earlier version has been confirmed in this process. */
+  #isStart = true
+  #beganAsSecondCopy = false
+  /** The app's store has not opened, as when another process holds its lock. */
+  #isStoreClosed = false
   #isClosed = false
   #hasCrashed = false
   #isLate = false
@@ -27,6 +32,15 @@ export class RunWatch {
     this.#beforeExit = beforeExit
     const isDetached = options.background === 'detached'
     this.#schedule = isDetached ? new CheckSchedule(io, store, options) : null
+    void options.store?.ready?.().catch(() => (this.#isStoreClosed = true))
+  }
+
+  /** Whether the app has yet to work in this process, and something else may hold what it needs. */
+  readonly isSecondCopy = (): boolean =>
+    this.#isStart && !this.#isConfirmed && (this.#isStoreClosed || this.#hasCompany())
+
+  #hasCompany(): boolean {
+    return otherInstances(this.#deps.io, this.#deps.store).length > 0
   }
 
   get isRecorded(): boolean {
@@ -52,14 +66,17 @@ export class RunWatch {
     this.#stop()
     this.#run?.record.discard()
     this.#run = { record, state }
+    this.#isStart &&= !this.#isConfirmed
     this.#isConfirmed = false
+    this.#beganAsSecondCopy = this.isSecondCopy()
+    if (this.#beganAsSecondCopy) record.mark('second')
     this.#hasCrashed = false
     this.#isLate = false
     this.#isStopping = false
-    io.onExit(store.path(), (end) => this.#onExit(end))
+    io.onExit(store.path(), (end, exitCode) => this.#onExit(end, exitCode))
     this.#watchSignals()
     this.#stopTimer = io.idleClock.after(startUpMs, () => {
-      record.mark('late')
+      record.mark(this.#excused('late'))
       this.#isLate = true
       this.#watchSignals()
       void this.#checkWhileRunning()
@@ -69,7 +86,21 @@ export class RunWatch {
   }
 
   confirm(): void {
+    if (this.#beganAsSecondCopy && !this.#isConfirmed && !this.#hasCrashed)
+      this.#run?.record.mark(this.#isLate ? 'late' : 'killed')
     this.#isConfirmed = true
+  }
+
+  /** `second` instead of an end that another instance may have caused. */
+  #excused(end: RunEnd): RunEnd {
+    if (end === 'ok' || end === 'unread') return end
+    if (this.#beganAsSecondCopy && !this.#isConfirmed) return 'second'
+    // A port's error may come just after `confirm`. Of two copies that start at once, either may lose.
+    const isBad =
+      end === 'crash' || end === 'unconfirmed' || (end === 'error' && !this.#isConfirmed)
+    if (!isBad || !this.#isStart) return end
+    const isEarly = !this.#isLate && (this.#beganAsSecondCopy || this.#hasCompany())
+    return isEarly || this.#isStoreClosed ? 'second' : end
   }
 
   /** A listener delays Ctrl-C in a busy program, so it is forced only after a run that may have crashed. */
@@ -78,7 +109,7 @@ export class RunWatch {
     const { record, state } = this.#run
     const { io } = this.#deps
     const onSignal = (): void => {
-      record.mark('interrupted')
+      record.mark(this.#excused('interrupted'))
       this.#isStopping = true
       this.#stopSignals()
       // The app may take the signal for something else, such as a reload.
@@ -97,28 +128,31 @@ export class RunWatch {
     this.#end(this.#isConfirmed ? 'ok' : 'unconfirmed')
   }
 
-  #onExit(cause: ProcessEnd): void {
+  #onExit(cause: ProcessEnd, exitCode?: number): void {
     this.#beforeExit()
     // Closed output neither fails a trial nor confirms it, as `ok` would for a detached program.
     const harmless = this.#schedule === null ? 'ok' : 'unread'
     const end = cause === 'closed-output' ? harmless : cause
-    if (!this.#isClosed) this.#end(end)
+    const answer = end === 'error' ? exitCode : undefined
+    if (!this.#isClosed) this.#end(end, answer)
     // A program may close the updater long before it crashes, or as the first step of a clean quit.
     else if (end === 'crash' || (end === 'ok' && this.#isStopping && this.#schedule === null))
       this.#end(end)
+    else if (answer !== undefined) this.#run?.record.addExitCode(answer)
   }
 
-  #end(cause: RunEnd): void {
+  #end(cause: RunEnd, exitCode?: number): void {
     if (this.#run === null || this.#hasCrashed) return
     // Many programs answer a signal with an error code, or even with an exception.
-    const end = this.#isStopping && cause !== 'ok' ? 'interrupted' : cause
-    this.#hasCrashed = end === 'crash'
+    const own = this.#isStopping && cause !== 'ok' ? 'interrupted' : cause
+    this.#hasCrashed = own === 'crash'
+    const end = this.#excused(own)
     const { record, state } = this.#run
     this.#stop()
-    record.mark(end)
+    record.mark(end, exitCode)
     record.close()
     if (this.#schedule === null) return
-    const after = afterRun(state, end, { isDetached: true, atMs: 0 })
+    const after = afterRun(state, end, { isDetached: true, atMs: 0, exitCode })
     const isFirstSuccess = after.state.current?.hasRun !== state.current?.hasRun
     const hasNews = isFirstSuccess || after.failure !== null || isFailing(after.state)
     this.#schedule.checkIfDue(state.current?.id ?? null, hasNews)

@@ -3,16 +3,19 @@
  * its process keeps locked and renames when it ends, so one that is unlocked and has no ending was
  * killed. Nothing is flushed, because a short-lived program pays for this at every start.
  */
+import { orNull } from '../../core/base/errors.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import type { FileLock } from '../../host/system/file-lock.ts'
 import type { UpdaterIo } from './io.ts'
 import {
   afterFailure,
   afterRun,
+  afterSecondCopy,
   isOnTrial,
   runEnds,
   type FailureDraft,
   type RunEnd,
+  type RunFacts,
   type UpdaterState
 } from './state.ts'
 import type { UpdaterOptions } from './types.ts'
@@ -32,7 +35,9 @@ export class RunRecord {
 
   /** Call with the store locked. Throws if the folder is not writable. */
   constructor(io: UpdaterIo, store: VersionStore, version: string | null) {
-    const name = [io.clock.wallMs(), uniqueName(), version ?? bundledName].join('-')
+    const name = [io.clock.wallMs(), io.processName + uniqueName(), version ?? bundledName].join(
+      '-'
+    )
     this.#io = io
     this.#base = store.path(folder, name)
     this.#path = this.#base
@@ -40,10 +45,15 @@ export class RunRecord {
   }
 
   /** Says how the run has ended, or would have if it were killed now. A later call replaces it. */
-  mark(end: RunEnd): void {
-    const path = `${this.#base}.${end}`
+  mark(end: RunEnd, exitCode?: number): void {
+    const path = [this.#base, end, ...(exitCode === undefined ? [] : [exitCode])].join('.')
     if (path !== this.#path) this.#io.atExit.rename(this.#path, path)
     this.#path = path
+  }
+
+  /** For a process that exits with an error after its run has been marked. */
+  addExitCode(exitCode: number): void {
+    this.#io.atExit.rename(this.#path, `${this.#path}.${exitCode}`)
   }
 
   /** Ends a run that says nothing about its version. */
@@ -57,13 +67,31 @@ export class RunRecord {
   }
 }
 
+function parseName(name: string) {
+  const [time, unique = '', version, suffix, code] = name.split(/[-.]/)
+  const exitCode = code === undefined ? undefined : Number(code) >>> 0
+  return { atMs: Number(time) || 0, unique, version, suffix, exitCode }
+}
+
+function hasEnded(store: VersionStore, name: string): boolean {
+  const lock = store.tryLock(store.path(folder, name), false)
+  lock?.close()
+  return lock !== null
+}
+
+/** The versions that other processes are running; null is the bundled one. An exiting process may ask. */
+export function otherInstances(io: UpdaterIo, store: VersionStore): readonly (string | null)[] {
+  return io.atExit.list(store.path(folder)).flatMap((name) => {
+    const { unique, version = bundledName } = parseName(name)
+    if (unique.startsWith(io.processName) || (orNull(() => hasEnded(store, name)) ?? true))
+      return []
+    return [version === bundledName ? null : version]
+  })
+}
+
 async function endedRuns(store: VersionStore): Promise<readonly string[]> {
   const list = (): Promise<readonly string[]> => store.disk.list(store.path(folder))
-  const unlocked = (await list()).filter((name) => {
-    const lock = store.tryLock(store.path(folder, name), false)
-    lock?.close()
-    return lock !== null
-  })
+  const unlocked = (await list()).filter((name) => hasEnded(store, name))
   // A process that ended just now has renamed its file, and was not killed.
   const remaining = unlocked.every((name) => name.endsWith('.ok')) ? unlocked : await list()
   return unlocked.filter((name) => remaining.includes(name))
@@ -79,27 +107,31 @@ export async function settleRuns(
   const names = await endedRuns(store)
   // The instance that began a trial decides it.
   const isTrialUnderWay = isOnTrial(before) && store.isHeld(`${before.current?.id}.trial`)
+  const hasBundled = options.bundled !== undefined
   const fail = (state: UpdaterState, draft: FailureDraft): UpdaterState => {
     store.log('updater.failed', { ...draft })
-    return afterFailure(state, { id: uniqueName(), ...draft }, options.bundled !== undefined)
+    return afterFailure(state, { id: uniqueName(), ...draft }, hasBundled)
   }
   const isDetached = options.background === 'detached'
   let state = before
-  const judge = (end: RunEnd, atMs: number): void => {
-    const result = afterRun(state, end, { isDetached, atMs })
+  const judge = (end: RunEnd, facts: Omit<RunFacts, 'isDetached'>): void => {
+    const result = afterRun(state, end, { ...facts, isDetached })
     state = result.failure === null ? result.state : fail(result.state, result.failure)
   }
+  let hasSecondCopy = false
   for (const name of isTrialUnderWay ? [] : names) {
-    const [, , version, suffix] = name.split(/[-.]/)
+    const { atMs, version, suffix, exitCode } = parseName(name)
     if (suffix === 'discarded' || version !== (state.current?.id ?? bundledName)) continue
-    // The name starts with the time.
-    const atMs = Number.parseInt(name, 10) || 0
-    const end = runEnds.find((known) => known === suffix)
     // Some shutdowns send no signal.
-    judge(end ?? (isOnTrial(state) && atMs < io.bootedMs() ? 'interrupted' : 'killed'), atMs)
+    const vanished = isOnTrial(state) && atMs < io.bootedMs() ? 'interrupted' : 'killed'
+    judge(runEnds.find((known) => known === suffix) ?? vanished, { atMs, exitCode })
+    hasSecondCopy ||= suffix === 'second'
   }
   // A power cut can also lose the record of the run.
-  if (isOnTrial(state) && state.starts > 0 && !isTrialUnderWay) judge('interrupted', 0)
+  if (isOnTrial(state) && state.starts > 0 && !isTrialUnderWay) judge('interrupted', { atMs: 0 })
+  const id = state.current?.id
+  if (hasSecondCopy && id !== undefined && id === before.current?.id && !store.isHeld(id))
+    state = afterSecondCopy(state, hasBundled)
   await store.write(before, state)
   for (const name of names) await store.disk.remove(store.path(folder, name))
   return state

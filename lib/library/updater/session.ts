@@ -6,7 +6,7 @@ import { sleep } from '../../core/base/sleep.ts'
 import { Resource } from '../../core/base/resource.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
-import type { DecideInput, SelfFacts } from '../../core/rollout/state/input.ts'
+import { includesId, type DecideInput, type SelfFacts } from '../../core/rollout/state/input.ts'
 import { rolloutMemoryFormat } from '../../core/rollout/state/memory-format.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
@@ -24,6 +24,8 @@ import { EventStream } from '../subscribe/event-stream.ts'
 import { failureMessage } from '../subscribe/failure-notes.ts'
 import { findObstacle, isWithdrawn } from '../subscribe/lost-turn.ts'
 import { isVersion } from '../subscribe/option-names.ts'
+import type { Installed } from '../subscribe/notices.ts'
+import { findPassedOver } from '../subscribe/passed-over.ts'
 import { restoreReceipts } from '../subscribe/report-receipts.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import { SubscriptionNode, type Reconciled } from '../subscribe/subscription-node.ts'
@@ -39,6 +41,7 @@ import { offline, statusFile, statusFormat } from './shared-status.ts'
 import {
   afterFailure,
   afterRollback,
+  isOnTrial,
   lastConfirmed,
   noticeSubject,
   stateFormat,
@@ -77,6 +80,8 @@ export class Session extends Resource implements OnlineSession {
   #decidedFor = ''
   #result = offline
   #state: UpdaterState | null = null
+  /** While an update is required, no release is skipped. */
+  #isRequired = false
 
   static async open(deps: SessionDeps, io = createIo(deps.options)): Promise<Session> {
     const { disk, log } = deps.store
@@ -148,6 +153,14 @@ export class Session extends Resource implements OnlineSession {
     )
   }
 
+  async announceHold(signal: AbortSignal): Promise<void> {
+    const { components } = this.#node
+    if (!this.#isSynced || !agreementOf(components).includes(true)) return
+    await this.#decide()
+    await components.gossip.status.flush()
+    await syncWithPeers(this.#clock, components, signal)
+  }
+
   hasReleases(): boolean {
     return this.#node.releases().length > 0
   }
@@ -182,7 +195,7 @@ export class Session extends Resource implements OnlineSession {
         if (failure !== null) return afterFailure(state, failure, options.bundled !== undefined)
         if (state.current?.id === id) return state
         const staged = { id, label, channel, confirmedMs: null, notes: notes || undefined }
-        return { ...state, staged }
+        return { ...state, staged: { ...staged, passedOver: result.passedOver } }
       })
     } catch (error) {
       // The next decision leaves the release out, and says why.
@@ -207,15 +220,15 @@ export class Session extends Resource implements OnlineSession {
       if (result.release !== null && result.release.id === state.current?.id) {
         result = { status: 'up-to-date', release: null, reason: 'the release awaits confirmation' }
       }
-      const id = state.current?.id ?? null
-      const label = state.current?.label ?? this.#deps.options.version
-      const notices = this.#node.notices({
-        id: id === null ? reconciled.input.node.running : fromZ32(id),
-        label
-      })
+      const installed = installedOf(state, reconciled, this.#deps.options)
+      if (result.release !== null) {
+        const passedOver = findPassedOver(reconciled, installed.id, fromZ32(result.release.id))
+        if (passedOver.length > 0) result = { ...result, passedOver }
+      }
+      const notices = this.#node.notices(installed)
       result = { ...result, ...notices }
       await reconciled.published
-      const subject = noticeSubject(id, this.#deps.options)
+      const subject = noticeSubject(state.current?.id ?? null, this.#deps.options)
       return {
         ...state,
         notices: Object.keys(notices).length > 0 ? { subject, ...notices } : undefined
@@ -258,12 +271,20 @@ export class Session extends Resource implements OnlineSession {
     )
     this.#state = state
     this.#isDecisionDue = false
-    const first = node.reconcile()
-    await this.#metrics.afterDecision(first)
-    if (first.decision.act.tag !== 'fetch') return first
-    const second = node.reconcile()
-    await this.#metrics.afterDecision(second)
-    return second
+    const step = async (): Promise<Reconciled> => {
+      const reconciled = node.reconcile()
+      await this.#metrics.afterDecision(reconciled)
+      return reconciled
+    }
+    this.#isRequired = state.notices?.required !== undefined
+    let latest = await step()
+    if (state.skipped !== undefined) {
+      const { required } = node.notices(installedOf(state, latest, this.#deps.options))
+      const hasChanged = this.#isRequired !== (required !== undefined)
+      this.#isRequired = required !== undefined
+      if (hasChanged) latest = await step()
+    }
+    return latest.decision.act.tag === 'fetch' ? await step() : latest
   }
 
   /** A trial may already be the remedy, and a program that only asks expects newer releases. */
@@ -294,12 +315,14 @@ export class Session extends Resource implements OnlineSession {
     return { ...state, current: { ...current, isReturnBarred } }
   }
 
-  /** Unstages and rolls back what the fleet has stopped. */
+  /** Unstages and rolls back what the fleet has stopped, or the user has skipped. */
   #follow(before: UpdaterState, reconciled: Reconciled): UpdaterState {
     const { current, staged } = before
     const mustUnstage =
       staged !== null &&
-      (isWithdrawn(reconciled, staged.id) || findObstacle(reconciled, staged.id) !== null)
+      (includesId(fromZ32(staged.id), reconciled.input.self.skipped) ||
+        isWithdrawn(reconciled, staged.id) ||
+        findObstacle(reconciled, staged.id) !== null)
     const unstaged = mustUnstage ? { ...before, staged: null } : before
     const isUsable = (id: string): boolean =>
       !isWithdrawn(reconciled, id) && !before.failures.some(({ release }) => release === id)
@@ -328,14 +351,18 @@ export class Session extends Resource implements OnlineSession {
   #prepareInput(input: DecideInput): DecideInput {
     const { memory, pool } = this.#node.components
     memory.set({ receipts: restoreReceipts(pool, input.memory, memory.value.receipts ?? {}) })
+    const state = this.#state
     const self: SelfFacts = {
       ...input.self,
+      // A release that has been downloaded still starts, and keeps its place in the rollout.
+      hold: state?.isPaused === true && state.staged === null && !isOnTrial(state),
+      skipped: this.#isRequired ? [] : (state?.skipped ?? []).map((id) => fromZ32(id)),
       canRestore: this.#canRestore(),
       isInstallation: true,
       shortLived: this.#clock.steadyMs() < this.#startedMs + briefMs
     }
     // The node remembers the version before this one, but only its files allow a rollback.
-    const target = this.#state && this.#rollbackTarget(this.#state)
+    const target = state && this.#rollbackTarget(state)
     const previous = target === null ? null : fromZ32(target)
     return { ...input, self, node: { ...this.#metrics.facts(input), previous } }
   }
@@ -348,6 +375,15 @@ export class Session extends Resource implements OnlineSession {
     this.#result = result
     return result
   }
+}
+
+function installedOf(
+  { current }: UpdaterState,
+  { input }: Reconciled,
+  options: CheckOptions
+): Installed {
+  if (current === null) return { id: input.node.running, label: options.version }
+  return { id: fromZ32(current.id), label: current.label }
 }
 
 /** The installer has the version that it bundles, unless the launcher says otherwise. */

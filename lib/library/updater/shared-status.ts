@@ -11,6 +11,12 @@ export const offline: CheckResult = {
   reason: 'no peer answered in time'
 }
 
+export const paused: CheckResult = { ...offline, reason: 'updates are paused' }
+
+export const passedOverFormat = json.optional(
+  json.array(json.struct({ label: json.string, notes: json.string }))
+)
+
 const releaseFormat = json.object<ReleaseInfo>({
   id: ['id', json.id],
   channel: ['channel', json.string],
@@ -34,6 +40,7 @@ const storedStatus = json.struct({
   status: json.oneOf('up-to-date', 'available', 'not-your-turn', 'offline'),
   release: json.nullable(releaseFormat),
   reason: json.string,
+  passedOver: passedOverFormat,
   ...noticeFields
 })
 

@@ -2,8 +2,13 @@
 import * as json from '../../core/records/json-format.ts'
 import { isLowerVersion, isOlderRelease } from '../../core/base/version-order.ts'
 import { findGround } from '../../core/grounds/switch-rule.ts'
-import type { FailureCause, Notices, SubscribeOptions } from '../subscribe/subscribe-types.ts'
-import { noticeFields } from './shared-status.ts'
+import type {
+  FailureCause,
+  Notices,
+  ReleaseNotes,
+  SubscribeOptions
+} from '../subscribe/subscribe-types.ts'
+import { noticeFields, passedOverFormat } from './shared-status.ts'
 import type { CheckOptions } from './types.ts'
 
 export interface StoredVersion {
@@ -12,6 +17,7 @@ export interface StoredVersion {
   /** When the app first confirmed it, in unix ms; null while it is on trial. */
   readonly confirmedMs: number | null
   readonly notes?: string | undefined
+  readonly passedOver?: readonly ReleaseNotes[] | undefined
   /** The channel that it was downloaded from. Versions before 0.31.0 did not record that. */
   readonly channel?: string | undefined
   /** A run of it has ended well. */
@@ -22,6 +28,8 @@ export interface StoredVersion {
   readonly interruptions?: number | undefined
   /** At the last check, the version before it was below a floor or could not read its data. */
   readonly isReturnBarred?: boolean | undefined
+  /** It is staged again, because it has ended badly beside another instance. */
+  readonly awaitsSoleStart?: boolean | undefined
 }
 
 export interface FailureDraft {
@@ -42,6 +50,7 @@ export interface Failure extends FailureDraft {
  * - `crash`: an uncaught exception.
  * - `interrupted`: a signal to stop, such as Ctrl-C, or a shutdown.
  * - `unread`: the reader of a detached program's output has left.
+ * - `second`: a bad start beside another instance, which may hold the app's store or port.
  * - `killed` and `late`: the process vanished, during its first minute or after it.
  */
 export const runEnds = [
@@ -51,6 +60,7 @@ export const runEnds = [
   'crash',
   'interrupted',
   'unread',
+  'second',
   'killed',
   'late'
 ] as const
@@ -72,13 +82,19 @@ export interface UpdaterState {
   readonly notices?: (Notices & { readonly subject: string }) | undefined
   /** The label of the bundled version at the last start, which tells when an installer has run. */
   readonly bundled?: string | undefined
+  /** The error codes with which versions have exited after their trial. */
+  readonly exitCodes?: readonly number[] | undefined
+  /** The user's choices: no traffic, and the ids of the releases to pass over. */
+  readonly isPaused?: boolean | undefined
+  readonly skipped?: readonly string[] | undefined
   /** Oldest first. */
   readonly failures: readonly Failure[]
   /** The last rollback. Running instances learn of it at `atMs`, which staggers their restarts. */
   readonly rollback: { readonly from: string; readonly atMs: number } | null
 }
 
-const failuresMax = 16
+/** The most failures, exit codes and skipped releases that are kept. */
+const entriesMax = 16
 /** This many crashes in a row fail a version, and as many bad ends make it look for a fix. */
 const streakMax = 3
 /** As `npm version prerelease` writes it. On the channel `stable`, such a label is a revision. */
@@ -90,11 +106,13 @@ const version = json.nullable(
     label: ['label', json.string],
     confirmedMs: ['confirmedMs', json.nullable(json.number)],
     notes: ['notes', json.optional(json.string)],
+    passedOver: ['passedOver', passedOverFormat],
     channel: ['channel', json.optional(json.string)],
     hasRun: ['hasRun', json.optional(json.boolean)],
     isRetry: ['isRetry', json.optional(json.boolean)],
     interruptions: ['interruptions', json.optional(json.count)],
-    isReturnBarred: ['isReturnBarred', json.optional(json.boolean)]
+    isReturnBarred: ['isReturnBarred', json.optional(json.boolean)],
+    awaitsSoleStart: ['awaitsSoleStart', json.optional(json.boolean)]
   })
 )
 const streakFormat = json.struct({
@@ -124,6 +142,9 @@ export const stateFormat = json.object<UpdaterState>(
     streak: ['streak', json.optional(streakFormat)],
     notices: ['notices', json.optional(json.struct({ subject: json.string, ...noticeFields }))],
     bundled: ['bundled', json.optional(json.string)],
+    exitCodes: ['exitCodes', json.optional(json.array(json.count))],
+    isPaused: ['isPaused', json.optional(json.boolean)],
+    skipped: ['skipped', json.optional(json.array(json.id))],
     failures: ['failures', json.array(failureFormat)],
     rollback: ['rollback', json.nullable(rollbackFormat)]
   },
@@ -149,14 +170,43 @@ export function noticeSubject(id: string | null, options: CheckOptions): string 
   return JSON.stringify([id, options.version, options.installer])
 }
 
-/** Switches to the staged version, if any, and counts the start of a trial. */
-export function afterStart(state: UpdaterState): UpdaterState {
-  const { staged } = state
+/** The staged version, unless it must not start in a second copy of the app. */
+export function offeredUpdate(
+  { staged }: UpdaterState,
+  isSecondCopy: () => boolean
+): StoredVersion | null {
+  return staged?.awaitsSoleStart === true && isSecondCopy() ? null : staged
+}
+
+/** Switches to `staged`, if any, and counts the start of a trial. */
+export function afterStart(state: UpdaterState, staged = state.staged): UpdaterState {
   if (staged === null) return isOnTrial(state) ? { ...state, starts: state.starts + 1 } : state
   const previous = lastConfirmed(state)
   const started = { starts: 1, streak: undefined, rollback: null }
   const isRetry = state.failures.some(({ release }) => release === staged.id) || undefined
-  return { ...state, ...started, current: { ...staged, isRetry }, previous, staged: null }
+  const current = { ...staged, isRetry, awaitsSoleStart: undefined }
+  return { ...state, ...started, current, previous, staged: null }
+}
+
+/**
+ * A second copy has ended badly, which may be the fault of the first. A version that has never worked
+ * waits for a start that can judge it, and further copies run the version before it.
+ */
+export function afterSecondCopy(state: UpdaterState, hasBundled: boolean): UpdaterState {
+  const { current, staged, rollback } = state
+  if (current === null || current.hasRun === true || current.isReturnBarred === true) return state
+  const back = afterRollback(state, hasBundled)
+  const waiting = { ...current, confirmedMs: null, awaitsSoleStart: true }
+  return back === state ? state : { ...back, rollback, staged: staged ?? waiting }
+}
+
+export function afterSkip(state: UpdaterState, id: string): UpdaterState {
+  const staged = state.staged?.id === id ? null : state.staged
+  return { ...state, staged, skipped: withEntry(state.skipped, id) }
+}
+
+function withEntry<T>(list: readonly T[] | undefined, entry: T): readonly T[] {
+  return [...new Set(list).add(entry)].slice(-entriesMax)
 }
 
 interface Judged {
@@ -164,12 +214,28 @@ interface Judged {
   readonly failure: FailureDraft | null
 }
 
-/** Judges the end of a run of the current version that began at `atMs`. */
-export function afterRun(
-  before: UpdaterState,
-  end: RunEnd,
-  { isDetached, atMs }: { readonly isDetached: boolean; readonly atMs: number }
-): Judged {
+export interface RunFacts {
+  readonly isDetached: boolean
+  /** When the run began. */
+  readonly atMs: number
+  /** Absent for 0, and for a process that did not exit by itself. */
+  readonly exitCode?: number | undefined
+}
+
+/** Judges the end of a run of the current version. */
+export function afterRun(before: UpdaterState, end: RunEnd, facts: RunFacts): Judged {
+  if (end === 'second') return { state: { ...before, starts: 0 }, failure: null }
+  const { exitCode, isDetached } = facts
+  if (exitCode === undefined || !['ok', 'error', 'unconfirmed'].includes(end))
+    return judgeEnd(before, end, facts)
+  if (!isOnTrial(before))
+    return judgeEnd({ ...before, exitCodes: withEntry(before.exitCodes, exitCode) }, end, facts)
+  // Such a code is one of the tool's answers, as "no match" is. Either way, the third start fails.
+  const isFamiliar = end !== 'ok' && before.exitCodes?.includes(exitCode) === true
+  return judgeEnd(before, isFamiliar ? (isDetached ? 'error' : 'interrupted') : end, facts)
+}
+
+function judgeEnd(before: UpdaterState, end: RunEnd, { isDetached, atMs }: RunFacts): Judged {
   const { current, streak: earlier } = before
   const isTrial = isOnTrial(before)
   const state = { ...before, starts: 0 }
@@ -296,7 +362,7 @@ export function afterFailure(
   hasBundled: boolean
 ): UpdaterState {
   const { current } = state
-  const failed = { ...state, failures: [...state.failures, failure].slice(-failuresMax) }
+  const failed = { ...state, failures: [...state.failures, failure].slice(-entriesMax) }
   if (current?.id !== failure.release) return failed
   const isBarred = current.isReturnBarred === true
   const { ground } = findGround({ to: 'previous', isBarred, isAppDown: !isRegression })

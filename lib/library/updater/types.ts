@@ -3,6 +3,7 @@ import type {
   FailureCause,
   Notices,
   ReleaseInfo,
+  ReleaseNotes,
   SubscribeOptions,
   SubscriptionEventOf
 } from '../subscribe/subscribe-types.ts'
@@ -16,6 +17,8 @@ export interface Version {
   readonly path: string
   /** The release's notes, if it has any. */
   readonly notes?: string
+  /** The notes of the releases between the version before it and this one, newest first, if any. */
+  readonly passedOver?: readonly ReleaseNotes[]
 }
 
 /** `reason` is a sentence for display. */
@@ -25,6 +28,8 @@ export type CheckResult = Notices &
     | {
         readonly status: 'available' | 'not-your-turn'
         readonly release: ReleaseInfo
+        /** The notes of the releases between the installed version and `release`, newest first, if any. */
+        readonly passedOver?: readonly ReleaseNotes[]
         readonly reason: string
       }
   )
@@ -46,6 +51,8 @@ export interface UpdaterOptions extends CheckOptions {
   readonly background?: boolean | 'detached'
   /** The time between detached checks. Default: a minute for a new version, doubling to an hour. */
   readonly intervalMs?: number
+  /** Acts as `pause()` or `resume()` before the start uses the network. Default: as last chosen. */
+  readonly paused?: boolean
   /** Checks a download before it is staged. Throw or return false to fail the release. */
   readonly validate?: (version: Version) => unknown
 }
@@ -99,6 +106,22 @@ export interface Updater {
   check(options?: Pick<UpdateOptions, 'timeoutMs'>): Promise<CheckResult>
   /** Like `check`, but also downloads an available release, which then becomes `next`. */
   update(options?: UpdateOptions): Promise<CheckResult>
+  /** Whether traffic is paused. */
+  readonly paused: boolean
+  /**
+   * Ends all traffic of the installation, uploads included, until `resume`. The pause outlasts a
+   * restart. A version that has been downloaded can still be applied.
+   */
+  pause(): Promise<void>
+  /** Ends a pause. An interrupted download continues where it stopped. */
+  resume(): Promise<void>
+  /**
+   * Passes over a release, by default `next`, without reporting a failure. Returns false if there is
+   * none, if it is in use already, or if an update is required.
+   */
+  skip(id?: string | null): Promise<boolean>
+  /** Offers the skipped releases again. */
+  unskip(): Promise<void>
   /** Adds a listener. Returns a function that removes it. */
   on<T extends UpdaterEvent['tag']>(
     tag: T,

@@ -1,15 +1,13 @@
-import { join, dirname, isAbsolute, resolve } from 'node:path'
+import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { readlink, rename, symlink, unlink } from 'node:fs/promises'
 import { assert } from '../../core/base/assert.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { isOlderRelease } from '../../core/base/version-order.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
 import type { FileLock } from '../../host/system/file-lock.ts'
-import { nullIfMissing } from '../../host/system/disk.ts'
-import { advanceFileTimes } from '../../host/system/file-times.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
 import { failureMessage } from '../subscribe/failure-notes.ts'
 import type { FailureCause, Notices } from '../subscribe/subscribe-types.ts'
@@ -18,17 +16,20 @@ import type { UpdaterIo } from './io.ts'
 import { MetricRecorder } from './metric-recorder.ts'
 import { checkUpdateOptions, staysOnline } from './options.ts'
 import { RunWatch } from './run-watch.ts'
-import { settleRuns } from './runs.ts'
+import { otherInstances, settleRuns } from './runs.ts'
 import { offline } from './shared-status.ts'
 import {
   afterConfirm,
   afterFailure,
   afterInstaller,
+  afterSecondCopy,
+  afterSkip,
   afterStart,
   isFailing,
   lastConfirmed,
   needsRepair,
   noticeSubject,
+  offeredUpdate,
   type StoredVersion,
   type UpdaterState
 } from './state.ts'
@@ -64,6 +65,8 @@ export class AppUpdater implements Updater {
   #current: Version | null = null
   #next: Version | null = null
   #notices: Notices = {}
+  /** As last read from the shared state. */
+  #isPaused = false
   /** The path of the version in the last `update` event. */
   #announced: string | null = null
   #rollbackTime = { atMs: 0, steadyMs: 0 }
@@ -73,6 +76,8 @@ export class AppUpdater implements Updater {
   /** The errors with which a problem of the folder has kept `apply` from switching. */
   readonly #switchErrors = new WeakSet<Error>()
   #lastError: Error | null = null
+  /** The message with which the last background step failed. */
+  #lastPollError: string | null = null
   /** Kept for the first `error` listener, which cannot be added before the start. */
   #startError: Error | null = null
   #background: Promise<void> | null = null
@@ -90,8 +95,10 @@ export class AppUpdater implements Updater {
   }
 
   async open(): Promise<void> {
-    this.#options.signal?.throwIfAborted()
+    const { signal, paused } = this.#options
+    signal?.throwIfAborted()
     try {
+      if (paused !== undefined) await this.#coordinator.setPaused(paused)
       await this.#start()
     } catch (error) {
       if (!isFolderProblem(error)) throw error
@@ -104,10 +111,13 @@ export class AppUpdater implements Updater {
     const store = this.#store
     const obstacle = await store.locked(async () => {
       const settled = await settleRuns(this.#io, store, this.#options)
-      const state = afterInstaller(settled, this.#options)
+      let state = afterInstaller(settled, this.#options)
+      const isEmpty = this.#toVersion(state.staged ?? state.current) === null
+      // Without a version, no app could ever end a stored pause.
+      if (isEmpty && this.#options.paused !== true) state = { ...state, isPaused: undefined }
       await store.write(settled, state)
       this.#warnOfDowngrade(settled.bundled, state)
-      if (this.#toVersion(state.staged ?? state.current) === null) return 'empty'
+      if (isEmpty) return 'empty'
       // A detached process does that without making the user wait.
       const isStuck = isFailing(state) && this.#options.background !== 'detached'
       if (needsRepair(state) || (isStuck && state.staged === null)) return 'broken'
@@ -145,9 +155,15 @@ export class AppUpdater implements Updater {
     this.#current = version
     this.#wasConfirmed = true
     if (known !== null) this.#updateNotices(known)
-    const { code, facts } = problem
-    const text = `updates are not possible: ${problem.message}`
-    const error = new OtaError(code, text, { cause: problem, facts })
+    this.#isPaused = known?.isPaused === true
+    const { code, facts, message, hint } = this.#store.owner.explain(problem)
+    const text = `updates are not possible: ${message}`
+    const error = new OtaError(code, text, {
+      cause: problem,
+      facts,
+      ...(hint !== null && { hint })
+    })
+    this.#lastPollError = problem.message
     this.#startError = error
     // Such a tool was installed read-only on purpose, and would print the warning with every command.
     const isIntended = facts['errno'] === 'EROFS' && this.#options.background === 'detached'
@@ -162,6 +178,10 @@ export class AppUpdater implements Updater {
 
   get next(): Version | null {
     return this.#next
+  }
+
+  get paused(): boolean {
+    return this.#coordinator.isPaused({ isPaused: this.#isPaused })
   }
 
   notices(): Notices {
@@ -197,9 +217,13 @@ export class AppUpdater implements Updater {
       throw new OtaError('USAGE', `the cause must be crash, health or migration, found "${cause}"`)
     }
     const { id } = this.current
-    const state = await this.#store.change((stored) =>
-      stored.current?.id === id ? this.#failCurrent(stored, cause, failureMessage(message)) : stored
-    )
+    const isSecondCopy = this.#run.isSecondCopy()
+    const state = await this.#store.change((stored) => {
+      if (stored.current?.id !== id) return stored
+      if (!isSecondCopy) return this.#failCurrent(stored, cause, failureMessage(message))
+      const isInUse = otherInstances(this.#io, this.#store).includes(id)
+      return isInUse ? stored : afterSecondCopy(stored, this.#options.bundled !== undefined)
+    })
     this.#wasConfirmed = false
     this.#observe(state)
   }
@@ -214,6 +238,43 @@ export class AppUpdater implements Updater {
       if (isFolderProblem(error)) this.#switchErrors.add(error)
       throw error
     }
+  }
+
+  async pause(): Promise<void> {
+    await this.#setPaused(true)
+  }
+
+  async resume(): Promise<void> {
+    await this.#setPaused(false)
+  }
+
+  async #setPaused(isPaused: boolean): Promise<void> {
+    this.#requireOpen()
+    this.#isPaused = isPaused
+    await this.#coordinator.setPaused(isPaused).catch((error: unknown) => {
+      if (!isFolderProblem(error)) throw error
+      this.#report(error)
+    })
+  }
+
+  async skip(id = this.#next?.id ?? null): Promise<boolean> {
+    this.#requireOpen()
+    if (id === null) return false
+    if (typeof id !== 'string') throw new OtaError('USAGE', 'skip needs the id of a release')
+    fromZ32(id)
+    let isSkipped = false
+    const state = await this.#store.change((stored) => {
+      this.#updateNotices(stored)
+      isSkipped = this.#notices.required === undefined && stored.current?.id !== id
+      return isSkipped ? afterSkip(stored, id) : stored
+    })
+    this.#observe(state)
+    return isSkipped
+  }
+
+  async unskip(): Promise<void> {
+    this.#requireOpen()
+    await this.#store.change((state) => ({ ...state, skipped: undefined }))
   }
 
   metric(name: string, value: number): void {
@@ -287,7 +348,7 @@ export class AppUpdater implements Updater {
     } catch (error) {
       if (!isFolderProblem(error)) throw error
       this.#report(error)
-      return { ...offline, reason: error.message }
+      return { ...offline, reason: this.#store.owner.explain(error).message }
     }
   }
 
@@ -318,9 +379,10 @@ export class AppUpdater implements Updater {
   async #select(before: UpdaterState): Promise<boolean> {
     const store = this.#store
     this.#requireOpen()
-    const after = afterStart(before)
+    const update = offeredUpdate(before, this.#run.isSecondCopy)
+    const after = afterStart(before, update)
     const selected = after.current
-    if (this.#current !== null && before.staged === null && this.#isCurrent(selected)) return false
+    if (this.#current !== null && update === null && this.#isCurrent(selected)) return false
     const version = this.#toVersion(selected)
     if (version === null) throw new OtaError('NOTHING_PERMITTED', 'no version is installed')
     const locks: VersionLocks = {}
@@ -344,6 +406,7 @@ export class AppUpdater implements Updater {
     this.#wasConfirmed = selected?.confirmedMs !== null
     this.#next = null
     this.#announced = null
+    this.#isPaused = after.isPaused === true
     this.#updateNotices(after)
     return true
   }
@@ -360,8 +423,12 @@ export class AppUpdater implements Updater {
     while (!signal.aborted) {
       try {
         await this.#coordinator.poll(await this.#refresh())
+        this.#lastPollError = null
       } catch (error) {
-        this.#report(error)
+        // A folder that cannot be used would otherwise be reported every second.
+        const text = errorMessage(error)
+        if (text !== this.#lastPollError) this.#report(error)
+        this.#lastPollError = text
       }
       await sleep(this.#io.clock, pollMs, signal)
     }
@@ -391,7 +458,8 @@ export class AppUpdater implements Updater {
     if (state.current?.confirmedMs !== null || !this.#isCurrent(state.current)) {
       this.#locks.trial?.close()
     }
-    const target = state.staged ?? state.current
+    this.#isPaused = state.isPaused === true
+    const target = offeredUpdate(state, this.#run.isSecondCopy) ?? state.current
     const version = this.#isCurrent(target) ? null : this.#toVersion(target)
     this.#next = version
     this.#updateNotices(state)
@@ -425,8 +493,14 @@ export class AppUpdater implements Updater {
     const { bundled, version = '' } = this.#options
     if (stored === null)
       return bundled === undefined ? null : { id: null, label: version, path: bundled }
-    const { id, label, notes } = stored
-    return { id, label, path: this.#store.path('versions', id), ...(notes && { notes }) }
+    const { id, label, notes, passedOver } = stored
+    return {
+      id,
+      label,
+      path: this.#store.path('versions', id),
+      ...(notes && { notes }),
+      ...(passedOver && { passedOver })
+    }
   }
 
   readonly #report = (error: unknown): void => this.#emit({ tag: 'error', error: toError(error) })
@@ -439,7 +513,9 @@ export class AppUpdater implements Updater {
     this.#report(error)
   }
 
-  #emit(event: Event): void {
+  #emit(given: Event): void {
+    const event =
+      given.tag === 'error' ? { ...given, error: this.#store.owner.explain(given.error) } : given
     if (event.tag === 'error') {
       const text = event.error.message
       const isHandled = this.#errorListeners.size > 0 || this.#options.log !== undefined
@@ -472,23 +548,4 @@ function release({ use, trial }: VersionLocks): void {
 function isFolderProblem(error: unknown): error is OtaError {
   if (!isOtaError(error)) return false
   return ['NO_SPACE', 'NO_PERMISSION', 'LOCKED'].includes(error.code) || 'errno' in error.facts
-}
-
-/**
- * Points `link` at `target`, for other programs; the updater never reads it. Windows gets a
- * junction, which needs no privilege but cannot be replaced atomically. Throws a system error if
- * links are unsupported or `link` is something else.
- */
-export async function updateLink(link: string, target: string): Promise<void> {
-  const absolute = (path: string): string => resolve(dirname(link), path)
-  const existing = await nullIfMissing(readlink(link))
-  if (existing !== null && absolute(existing) === absolute(target)) return
-  const temporary = `${link}.tmp`
-  await nullIfMissing(unlink(temporary))
-  await symlink(target, temporary, 'junction')
-  if (process.platform === 'win32' && existing !== null) await unlink(link)
-  await rename(temporary, link)
-  // An absolute target is the app's own installation.
-  if (existing !== null && !isAbsolute(target))
-    await advanceFileTimes(absolute(target), absolute(existing))
 }

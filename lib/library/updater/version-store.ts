@@ -5,6 +5,7 @@ import type { Disk, Log } from '../../core/base/ports.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { tryLockFile, type FileLock, waitForLock } from '../../host/system/file-lock.ts'
+import { folderOwner, type FolderOwner } from '../../host/system/folder-owner.ts'
 import { isBusyError } from '../../host/system/windows-disk.ts'
 import * as json from '../../core/records/json-format.ts'
 import { uniqueName } from './unique-name.ts'
@@ -23,6 +24,8 @@ const versionEntry = /^\.?([a-z0-9]{52})(?:\.|$)/
 export class VersionStore {
   readonly disk: Disk
   readonly log: Log
+  /** Every change goes through `locked` or `cleanUp`, which refuse another user's folder. */
+  owner: FolderOwner
   readonly #folder: string
   readonly #network: string
   readonly #queue = new SerialQueue()
@@ -33,6 +36,7 @@ export class VersionStore {
     this.log = log
     this.#folder = resolve(folder)
     this.#network = network
+    this.owner = folderOwner(this.#folder, 'versions')
   }
 
   /** Throws `WRONG_NETWORK` if the folder belongs to another network. */
@@ -47,6 +51,7 @@ export class VersionStore {
   /** Runs `task` exclusively among all instances. Not reentrant. */
   async locked<T>(task: () => Promise<T>): Promise<T> {
     return await this.#queue.run(async () => {
+      this.owner.require()
       await this.#makeFolders()
       const lock = await this.waitForLock('state', false)
       try {
@@ -131,6 +136,7 @@ export class VersionStore {
 
   /** Removes the versions and partial downloads that neither the state nor a process needs. */
   async cleanUp(): Promise<void> {
+    this.owner.require()
     const lock = this.tryLock(this.path('locks', 'cleanup'))
     if (lock === null) return
     try {

@@ -118,7 +118,7 @@ async function search(from: number, runs: number): Promise<number> {
     if (values.updaters || (isMixed(seed) && !values.variables)) {
       // Consecutive seeds, because their parity chooses the kind of network.
       const turn = seed / variablesEvery
-      const own = values.updaters ? seed : turn + lastPlainSeed * (Math.floor(turn / 4) % 3)
+      const own = values.updaters ? seed : turn + lastPlainSeed * (Math.floor(turn / 4) % 4)
       const { violation, trace } = await playUpdaters(own)
       if (hashOf !== null) print(`--updaters --seed ${own}: ${hashOf(trace)}`)
       if (violation !== null) print(`--updaters --seed ${own}: ${violation}`)

@@ -14,7 +14,11 @@ import { checkSlowFleet, slowFleets } from '../../support/histories/stated-times
 import { drawLyingHistory, playLying } from '../../support/histories/lying-member.ts'
 import { drawProofHistory, playProof } from '../../support/histories/proof-history.ts'
 import { drawMachineHistory, playMachine } from '../../support/histories/machine-history.ts'
-import { lastSeedWithoutQuits, playUpdaters } from '../../support/histories/updaters/play.ts'
+import {
+  lastSeedWithoutActs,
+  lastSeedWithoutQuits,
+  playUpdaters
+} from '../../support/histories/updaters/play.ts'
 import { drawSupersededHistory } from '../../support/histories/superseded-history.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
@@ -43,6 +47,7 @@ export const searches = {
   superseded: async (seed: number) =>
     (await play(drawSupersededHistory(seed))).violation?.message ?? null,
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
+  users: async (seed: number) => (await playUpdaters(lastSeedWithoutActs + seed)).violation,
   variables: async (seed: number) => (await playVariables(seed)).violation,
   verify: async (seed: number) => playVerify(seed),
   words: async (seed: number) => (await playWords(drawWordsHistory(seed))).violation,

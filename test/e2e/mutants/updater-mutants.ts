@@ -6,7 +6,7 @@ const updater = 'library/updater'
 export const updaterMutants: Readonly<Record<string, Mutant>> = {
   'updater-record': {
     description: 'the end of a run is not recorded, so that it counts as killed',
-    edits: [[`${updater}/run-watch.js`, 'record.mark(end);', '']],
+    edits: [[`${updater}/run-watch.js`, 'record.mark(end, exitCode);', '']],
     search: 'updaters'
   },
   'updater-abort': {
@@ -40,6 +40,45 @@ export const updaterMutants: Readonly<Record<string, Mutant>> = {
     description: 'a failed release is never tried again',
     edits: [['library/subscribe/subscription-node.js', 'this.#liftQuarantines(nowMs);', '']],
     search: 'quits'
+  },
+  'updater-second-start': {
+    description: 'a second copy of the app is judged like the first',
+    edits: [
+      [`${updater}/run-watch.js`, 'this.#deps.store).length > 0', 'this.#deps.store).length < 0']
+    ],
+    search: 'users'
+  },
+  'updater-race': {
+    description: 'of two copies that start at once, only the later one is excused',
+    edits: [
+      [
+        `${updater}/run-watch.js`,
+        '(this.#beganAsSecondCopy || this.#hasCompany())',
+        'this.#beganAsSecondCopy'
+      ]
+    ],
+    search: 'users'
+  },
+  'updater-root': {
+    description: "a run as root writes to the user's folder",
+    edits: [
+      [
+        `${updater}/updater.js`,
+        'await this.#start();',
+        'this.#store.owner.require = noop; await this.#start();'
+      ]
+    ],
+    search: 'users'
+  },
+  'updater-pause': {
+    description: 'a pause ends with its process',
+    edits: [[`${updater}/coordinator.js`, '?? state.isPaused === true', '?? false']],
+    search: 'users'
+  },
+  'updater-skip': {
+    description: 'a skipped release is downloaded again',
+    edits: [[`${updater}/session.js`, 'this.#isRequired ? []', 'true ? []']],
+    search: 'users'
   },
   'updater-crashes': {
     description: 'crashes are never counted',

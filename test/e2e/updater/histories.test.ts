@@ -9,7 +9,7 @@ import { playUpdaters } from '../../support/histories/updaters/play.ts'
 const timeout = 10 * MINUTE
 
 test('after the last fault, every updater reaches the release', { timeout }, async (t) => {
-  for (const seed of [1, 2, 20_016])
+  for (const seed of [1, 2, 20_016, 30_003])
     t.is((await playUpdaters(seed)).violation, null, `seed ${seed}`)
 })
 

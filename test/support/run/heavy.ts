@@ -75,6 +75,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/daemon/node/workers.test.ts',
   'test/unit/daemon/node/wrong-clocks.test.ts',
   'test/unit/daemon/processes/process-coordinator.test.ts',
+  'test/unit/library/choices.test.ts',
   'test/unit/library/notices.test.ts',
   'test/unit/library/subscribe/connect.test.ts',
   'test/unit/net/feed/bundle.test.ts',

@@ -53,7 +53,9 @@ export const slowFiles: readonly string[] = [
   // builder/source-build, fleet/handover and updater/updater.
   'test/e2e/security/source-build.test.ts',
   'test/e2e/host/launcher/socket-handover.test.ts',
+  'test/integration/library/updater/pause.test.ts',
   'test/integration/library/updater/processes.test.ts',
+  'test/integration/library/updater/second-start.test.ts',
   'test/integration/library/updater/signals.test.ts',
   // histories/network-kinds, rollout/follower-histories and rollout/returning-node.
   'test/e2e/sim/long-outage.test.ts',

@@ -211,6 +211,11 @@ export const updaterMembers: Table<keyof Updater> = {
   metric: updaters('updater.metric('),
   check: updaters('updater.check('),
   update: updaters('updater.update('),
+  paused: observes,
+  pause: updaters('updater.pause('),
+  resume: updaters('updater.resume('),
+  skip: updaters('updater.skip('),
+  unskip: updaters('updater.unskip('),
   close: updaters('updater.close(')
 }
 
@@ -250,6 +255,7 @@ export const libraryOptions: Table<keyof UpdaterOptions> = {
   version: updaters('reinstall'),
   bundled: updaters('reinstall'),
   installer: updaters('reinstall'),
+  paused: updaters('updater.pause('),
   background: updaters('launchers'),
   timeoutMs: updaters('isOnline'),
   intervalMs: inFile('histories/updaters/audience.ts', '#timeIn')

@@ -46,6 +46,8 @@ interface ReleaseFields extends Partial<Release> {
   readonly requires?: Requirements
   /** Only the tree has the requirements, as from an earlier publisher. */
   readonly isUnstated?: boolean
+  /** It has the files of this version, as a rollback does. */
+  readonly copyOf?: Version
 }
 
 export class Hub {
@@ -95,7 +97,7 @@ export class Hub {
   }
 
   async release(quality: Quality, policy: Policy, options: ReleaseFields = {}): Promise<Version> {
-    const { requires = {}, isUnstated = false, ...fields } = options
+    const { requires = {}, isUnstated = false, copyOf, ...fields } = options
     const seq = this.versions.length + 1
     const label = `1.0.${seq}`
     const { id } = this.#network
@@ -114,7 +116,10 @@ export class Hub {
     const files = new MemoryDisk()
     const otaJson = JSON.stringify({ ota: 1, name: 'app', requires })
     const hasRequirements = Object.keys(requires).length > 0
-    const texts = { 'main.mjs': label, ...(hasRequirements && { 'ota.json': otaJson }) }
+    const texts = {
+      'main.mjs': copyOf?.label ?? label,
+      ...(hasRequirements && { 'ota.json': otaJson })
+    }
     for (const [name, text] of Object.entries(texts))
       await files.create(`tree/${name}`, fromText(text), 0o444)
     const digest = treeDigest(encodeManifest(await scanTree(files, 'tree'), 'any'))

@@ -2,6 +2,7 @@
 import { sleep } from '../../../../lib/core/base/sleep.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { updateOnce } from '../../../../lib/library/updater/detached.ts'
 import type { ProcessEnd } from '../../../../lib/library/updater/io.ts'
 import type { Notices } from '../../../../lib/library/subscribe/subscribe-types.ts'
@@ -15,6 +16,9 @@ import { SimulatedProcess, type Machine } from './machine.ts'
 /** The three values of `background`. */
 export const launchers = ['detached', true, false] as const
 
+/** How a second copy of the app ends, when it finds the app's store or port taken. */
+export const secondEnds = ['crash', 'error', 'close', 'fail', 'late crash', 'kill'] as const
+
 /** Each number is the change to the disk at which that process is killed. */
 export interface RunFaults {
   readonly app?: number
@@ -25,6 +29,13 @@ export interface RunFaults {
   readonly call?: 'check' | 'apply' | 'fail' | undefined
   /** A signal ends the run. The app may handle it and exit with an error; a shutdown sends none. */
   readonly quit?: { readonly isEarly: boolean; readonly by: 'signal' | 'handler' | 'shutdown' }
+  /** The user starts the app again while it runs, once for each entry. */
+  readonly seconds?: readonly (typeof secondEnds)[number][]
+  /** The user starts it twice at once, and the later copy gets the store. */
+  readonly losesRace?: boolean
+  /** The user runs it with sudo, before this run. */
+  readonly isAfterRoot?: boolean
+  readonly choice?: 'pause' | 'resume' | 'skip' | 'unskip' | undefined
 }
 
 export class Installation implements Machine {
@@ -43,8 +54,14 @@ export class Installation implements Machine {
   /** The last result of `update`, and the notices at the last start. */
   result: CheckResult | null = null
   notices: Notices = {}
+  current: AppUpdater['current'] | null = null
   /** The operations that a run records in the metric `errors`. */
   readings = 20
+  traffic = 0
+  /** The traffic so far when the user paused; null without a pause. */
+  pausedAt: number | null = null
+  /** The labels of the versions that the user has skipped. */
+  readonly skipped = new Set<string>()
   #options: UpdaterOptions
 
   constructor(hub: Hub, seed: number, slot: number, background: (typeof launchers)[number]) {
@@ -73,6 +90,7 @@ export class Installation implements Machine {
 
   /** One start of the program, and the detached checks that follow it. */
   async run(faults: RunFaults = {}): Promise<void> {
+    if (faults.isAfterRoot === true) await this.#runAsRoot()
     const app = new SimulatedProcess(this)
     this.lastRun = { hasWaited: false, hasQuit: false }
     app.changesLeft = faults.app ?? Infinity
@@ -84,14 +102,74 @@ export class Installation implements Machine {
     }
   }
 
+  /** The versions of which the updater has recorded a failure. */
+  async failed(): Promise<readonly Version[]> {
+    const { failures } = await new SimulatedProcess(this).store.read()
+    return this.hub.versions.filter(({ id }) => failures.some((one) => one.release === toZ32(id)))
+  }
+
+  async #open(process: SimulatedProcess): Promise<[AppUpdater, Version]> {
+    const updater = new AppUpdater(process.io, process.store, { ...this.#options, log() {} })
+    await updater.open()
+    return [updater, this.hub.versions.find(({ label }) => label === updater.current.label)!]
+  }
+
+  async #runAsRoot(): Promise<void> {
+    if (this.started.length === 0) return
+    const process = new SimulatedProcess(this, { isRoot: true })
+    const launch = async (): Promise<void> => {
+      const [updater] = await this.#open(process)
+      await updater.confirm()
+      await updater.update()
+      await updater.close()
+      process.exit('ok')
+    }
+    await this.#drive(process, launch())
+  }
+
+  /** Runs beside a process that is being driven. */
+  async #runSecond(end: (typeof secondEnds)[number]): Promise<void> {
+    const process = new SimulatedProcess(this)
+    const [updater, { quality }] = await this.#open(process)
+    if (end === 'late crash' && quality !== 'throws at start') await updater.confirm()
+    if (end === 'fail') await updater.fail('crash').catch(this.#expectFullDisk)
+    if (end === 'close') await updater.close()
+    if (end === 'kill') process.kill()
+    else
+      process.exit(end === 'close' ? 'ok' : end === 'error' || end === 'fail' ? 'error' : 'crash')
+    for (const options of process.detached) {
+      const check = new SimulatedProcess(this)
+      await updateOnce(check.io, check.store, options)
+      check.kill()
+    }
+  }
+
+  async #choose(updater: AppUpdater, choice: RunFaults['choice']): Promise<void> {
+    if (this.isFull) return
+    const { next } = updater
+    if (choice === 'pause') {
+      await updater.pause()
+      this.pausedAt ??= this.traffic
+    } else if (choice === 'resume') {
+      this.pausedAt = null
+      await updater.resume()
+    } else if (choice === 'unskip') {
+      this.skipped.clear()
+      await updater.unskip()
+    } else if (choice === 'skip' && next !== null && (await updater.skip()))
+      this.skipped.add(next.label)
+  }
+
   async #launch(process: SimulatedProcess, faults: RunFaults): Promise<void> {
     const { isHelp = false, call, quit } = faults
     const { background } = this.#options
-    const updater = new AppUpdater(process.io, process.store, { ...this.#options, log() {} })
-    await updater.open()
+    const loser = faults.losesRace === true ? new SimulatedProcess(this) : null
+    if (loser !== null) await this.#open(loser)
+    const [updater, version] = await this.#open(process)
+    loser?.exit('crash')
     this.lastRun.hasWaited = process.hasGoneOnline
     this.notices = updater.notices()
-    const version = this.hub.versions.find(({ label }) => label === updater.current.label)!
+    this.current = updater.current
     this.started.push(version)
     const { quality } = version
     const exit = (end: ProcessEnd): void => process.exit(end)
@@ -110,6 +188,8 @@ export class Installation implements Machine {
     if (call === 'check') await updater.check()
     if (call === 'fail') await updater.fail('health').catch(this.#expectFullDisk)
     if (background === false) this.result = await updater.update()
+    await this.#choose(updater, faults.choice)
+    for (const end of faults.seconds ?? []) await this.#runSecond(end)
     if (call === 'apply') await updater.apply().catch(this.#expectFullDisk)
     if (background !== 'detached') await updater.close()
     return exit('ok')

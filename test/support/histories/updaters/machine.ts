@@ -10,7 +10,7 @@ import { authorityDigest } from '../../../../lib/core/trust/queries/state-digest
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import type { FileLock } from '../../../../lib/host/system/file-lock.ts'
 import type { SubscriptionIo } from '../../../../lib/library/subscribe/components.ts'
-import type { ProcessEnd, UpdaterIo } from '../../../../lib/library/updater/io.ts'
+import type { ExitListener, ProcessEnd, UpdaterIo } from '../../../../lib/library/updater/io.ts'
 import { Session } from '../../../../lib/library/updater/session.ts'
 import type { UpdaterOptions } from '../../../../lib/library/updater/types.ts'
 import { VersionStore } from '../../../../lib/library/updater/version-store.ts'
@@ -31,12 +31,24 @@ export interface Machine {
   isOnline: boolean
   isFull: boolean
   bootedMs?: number
+  /** Counts the connections, sync rounds and downloads of all processes. */
+  traffic?: number
 }
+
+/** What the processes of a machine share besides its disk. */
+interface Kernel {
+  readonly locks: Set<{ readonly path: string; readonly holder: object }>
+  /** The files that root has written, which the user cannot read. */
+  readonly rootsFiles: Set<string>
+  processes: number
+}
+
+const kernels = new WeakMap<Machine, Kernel>()
 
 export class SimulatedProcess {
   readonly io: UpdaterIo
   readonly subscriptionIo: SubscriptionIo
-  readonly store: VersionStore
+  readonly store: SimulatedStore
   /** Resolves when the process is killed. */
   readonly killed: Promise<void>
   /** The options of the detached checks that it has started. */
@@ -46,13 +58,16 @@ export class SimulatedProcess {
   /** It is killed instead of making this many further changes to its disk. */
   changesLeft = Infinity
   readonly #machine: Machine
+  readonly #kernel: Kernel
   readonly #disk: Disk
   readonly #watchers = new Set<{ readonly listener: () => void; readonly always: boolean }>()
-  #onExit: (end: ProcessEnd) => void = noop
+  #onExit: ExitListener = noop
   #onKill: () => void = noop
 
-  constructor(machine: Machine) {
+  constructor(machine: Machine, { isRoot = false } = {}) {
     this.#machine = machine
+    this.#kernel = kernels.get(machine) ?? { locks: new Set(), rootsFiles: new Set(), processes: 0 }
+    kernels.set(machine, this.#kernel)
     this.killed = new Promise((resolve) => (this.#onKill = resolve))
     const { clock: shared, authority } = machine.hub
     const clock: Clock = {
@@ -61,8 +76,14 @@ export class SimulatedProcess {
       after: (delayMs, fn) =>
         delayMs === Infinity ? noop : shared.after(delayMs, () => this.isAlive && fn())
     }
-    const disk = (this.#disk = this.#guardedDisk())
-    this.store = new SimulatedStore(disk, toZ32(authority.trustState.network))
+    const disk = (this.#disk = this.#guardedDisk(isRoot))
+    this.store = new SimulatedStore(disk, toZ32(authority.trustState.network), this.#kernel)
+    this.store.owner = {
+      require() {
+        if (isRoot) throw new OtaError('NO_PERMISSION', "the folder is another user's")
+      },
+      explain: (error) => error
+    }
     const { hub, random } = machine
     const node = {
       clock,
@@ -76,6 +97,7 @@ export class SimulatedProcess {
     this.io = {
       clock,
       idleClock: clock,
+      processName: `p${this.#kernel.processes++}x`,
       atExit: this.#atExit(),
       onExit: (_, listener) => (this.#onExit = listener),
       onInterrupt: (listener, always) => {
@@ -108,12 +130,14 @@ export class SimulatedProcess {
 
   kill(): void {
     this.isAlive = false
+    this.store.releaseAll()
     this.#onKill()
   }
 
   /** The calls of a dead process never return. */
-  #guardedDisk(): Disk {
+  #guardedDisk(isRoot: boolean): Disk {
     const machine = this.#machine
+    const { rootsFiles } = this.#kernel
     return new Proxy(machine.disk, {
       get: (disk, name: keyof Disk) => {
         const method = disk[name as 'remove']
@@ -121,6 +145,9 @@ export class SimulatedProcess {
         return async (...args: [string]) => {
           if (changes.has(name) && this.changesLeft-- <= 0) this.kill()
           if (!this.isAlive) return await never
+          if (name === 'writeDurable' && isRoot) rootsFiles.add(args[0])
+          if (name === 'read' && !isRoot && rootsFiles.has(args[0]))
+            throw new OtaError('NO_PERMISSION', 'the file belongs to root')
           // A shared pool has these records already.
           if (name === 'read' && machine.hub.isShared && args[0].endsWith('/evidence')) return null
           if (machine.isFull && (name === 'writeDurable' || name === 'create'))
@@ -137,6 +164,7 @@ export class SimulatedProcess {
     const { disk } = machine
     const mayWrite = (): boolean => this.isAlive && !machine.isFull
     return {
+      list: (path) => disk.files().flatMap((file) => file.split(`${path}/`)[1] ?? []),
       rename: (from, to) => void (this.isAlive && disk.rename(from, to)),
       write: (path, text) => mayWrite() && Boolean(disk.writeDurable(path, fromText(text))),
       append: (path, text) => void (mayWrite() && disk.append(path, fromText(text)))
@@ -146,6 +174,8 @@ export class SimulatedProcess {
   readonly #network: NonNullable<SubscriptionIo['network']> = (replica) => {
     const machine = this.#machine
     const isConnected = (): boolean => this.isAlive && machine.isOnline && machine.hub.isOnline
+    const countTraffic = (): void => void (machine.traffic = (machine.traffic ?? 0) + 1)
+    countTraffic()
     const store = {
       ready: noop,
       close: noop,
@@ -155,13 +185,14 @@ export class SimulatedProcess {
       rebuild: async () => {},
       fetchTree: async ({ treeDigest }: Artifact, { into }: { readonly into: string }) => {
         if (!isConnected()) throw new OtaError('NO_PEERS', 'no peer has the release')
+        countTraffic()
         await machine.hub.duringDownload()
         await this.#disk.makeFolder(into)
         for (const [name, text] of Object.entries(machine.hub.trees.get(toHex(treeDigest))!))
           await this.#disk.create(`${into}/${name}`, fromText(text), 0o444)
       }
     }
-    const gossip = gossipWithHub(machine.hub, replica, isConnected)
+    const gossip = gossipWithHub(machine.hub, replica, isConnected, countTraffic)
     return {
       createStore: () => store as unknown as ReleaseStore,
       createGossip: async () => gossip as unknown as GossipNetwork
@@ -169,35 +200,40 @@ export class SimulatedProcess {
   }
 }
 
-/** One process at a time uses the folder, so only its own locks can be in the way. */
 class SimulatedStore extends VersionStore {
-  readonly #held = new Map<string, number>()
+  readonly #locks: Kernel['locks']
 
-  constructor(disk: Disk, network: string) {
+  constructor(disk: Disk, network: string, { locks }: Kernel) {
     super(disk, noop, '/simulated/updates', network)
+    this.#locks = locks
   }
 
   override tryLock(path: string, create = true): FileLock | null {
-    if ((this.#held.get(path) ?? 0) > 0) return null
+    // A run's file keeps its lock when it gets an ending.
+    const file = path.includes('/runs/') ? path.split('.')[0]! : path
+    if (this.#isTaken(file)) return null
     if (create && path.includes('/runs/')) this.disk.writeDurable(path, concat([])).catch(noop)
+    return this.#take(file)
+  }
+
+  override async waitForLock(name: string, shared: boolean): Promise<FileLock> {
+    const path = this.path('locks', name)
+    if (!shared) while (this.#isTaken(path)) await new Promise(setImmediate)
     return this.#take(path)
   }
 
-  override async waitForLock(name: string): Promise<FileLock> {
-    return this.#take(this.path('locks', name))
+  releaseAll(): void {
+    for (const lock of this.#locks) if (lock.holder === this) this.#locks.delete(lock)
+  }
+
+  #isTaken(path: string): boolean {
+    return [...this.#locks].some((lock) => lock.path === path)
   }
 
   #take(path: string): FileLock {
-    const add = (count: number): unknown =>
-      this.#held.set(path, (this.#held.get(path) ?? 0) + count)
-    let isHeld = true
-    add(1)
-    return {
-      close() {
-        if (isHeld) add(-1)
-        isHeld = false
-      }
-    }
+    const lock = { path, holder: this }
+    this.#locks.add(lock)
+    return { close: () => void this.#locks.delete(lock) }
   }
 }
 
@@ -208,7 +244,12 @@ interface Replica {
 }
 
 /** Statements arrive when the process connects, and evidence only with a sync round. */
-function gossipWithHub(hub: Hub, { authority, pool, identity }: Replica, isUp: () => boolean) {
+function gossipWithHub(
+  hub: Hub,
+  { authority, pool, identity }: Replica,
+  isUp: () => boolean,
+  onRound: () => void
+) {
   let syncedMs = -Infinity
   const copy = (from: Pool, to: Pool): void => {
     const held = new Set(to.sets().flatMap(({ members }) => members.map(({ id }) => toHex(id))))
@@ -227,6 +268,7 @@ function gossipWithHub(hub: Hub, { authority, pool, identity }: Replica, isUp: (
     },
     startSyncRound() {
       if (!isUp()) return
+      onRound()
       if (pool !== hub.pool) {
         copy(hub.pool, pool)
         copy(pool, hub.pool)

@@ -3,6 +3,8 @@
  * the rollout code: an installation always starts, goes back only from a version that is bad, was
  * stopped or that its own faults have failed, and after the last fault reaches the release in
  * service. It never starts a release whose requirement it lacks, and no start waits after a quit.
+ * Second starts, runs as root and pauses fail no good release. A pause has no traffic, and a skipped
+ * release starts only if it is required.
  */
 import { DAY, HOUR } from '../../../../lib/core/base/units.ts'
 import { isLowerVersion } from '../../../../lib/core/base/version-order.ts'
@@ -11,7 +13,7 @@ import { withFixes } from '../../../../lib/core/rollout/plan/presets.ts'
 import { withoutStages } from '../../../../lib/core/rollout/plan/immediate-plan.ts'
 import { Audience } from './audience.ts'
 import type { Quality, Version } from './hub.ts'
-import { Installation, type RunFaults } from './installation.ts'
+import { Installation, secondEnds, type RunFaults } from './installation.ts'
 
 const qualities: readonly Quality[] = [
   'good',
@@ -36,6 +38,9 @@ export const lastPlainSeed = 10_000
 
 /** Above this seed, users quit and releases have requirements. Half of these histories have no kills. */
 export const lastSeedWithoutQuits = 20_000
+
+/** Above this seed, the only faults are the releases', the network's and the users' own acts. */
+export const lastSeedWithoutActs = 30_000
 
 export async function playUpdaters(seed: number): Promise<UpdaterResult> {
   const size = 1 + Math.floor(new SeededRandom(seed).next() * 6)
@@ -65,11 +70,15 @@ class UpdaterHistory {
   readonly #hasCalls: boolean
   readonly #hasQuits: boolean
   readonly #hasKills: boolean
+  readonly #hasActs: boolean
+  /** A rollback makes an update required, and so may a version that has to be left. */
+  #hasRolledBack = false
 
   constructor(audience: Audience, seed: number) {
     this.#hasCalls = seed > lastPlainSeed
-    this.#hasQuits = seed > lastSeedWithoutQuits
-    this.#hasKills = !this.#hasQuits || seed % 4 < 2
+    this.#hasActs = seed > lastSeedWithoutActs
+    this.#hasQuits = seed > lastSeedWithoutQuits && !this.#hasActs
+    this.#hasKills = !this.#hasActs && (!this.#hasQuits || seed % 4 < 2)
     this.#audience = audience
     audience.faultsOf = (installation) => (this.#faults = this.#drawFaults(installation))
     audience.afterRun = (installation) => this.#checkRun(installation)
@@ -82,7 +91,8 @@ class UpdaterHistory {
       await audience.pass(random.next() * 36 * HOUR)
       await this.#step()
     }
-    if (!this.#hasKills) await this.#failCompletedRelease()
+    if (this.#hasActs) await this.#checkFailures()
+    else if (!this.#hasKills) await this.#failCompletedRelease()
     this.#log('faults stop')
     this.#hasFaults = false
     hub.isOnline = true
@@ -139,7 +149,35 @@ class UpdaterHistory {
     }
     const [name, step] = this.#pick(Object.entries(steps))
     this.#log(name)
+    this.#hasRolledBack ||= name === 'rollback'
     await step()
+    if (this.#hasActs) await this.#checkFailures()
+  }
+
+  async #checkFailures(): Promise<void> {
+    for (const installation of this.#audience.installations) {
+      const good = (await installation.failed()).find(({ quality }) => quality === 'good')
+      if (good !== undefined) throw new Error(`the good ${good.label} has failed`)
+    }
+  }
+
+  #drawActs({ pausedAt }: Installation): RunFaults {
+    if (!this.#hasFaults) return { choice: pausedAt === null ? 'unskip' : 'resume' }
+    const happens = (chance: number): boolean => this.#audience.random.next() < chance
+    const seconds = Array.from({ length: this.#pick([0, 0, 1, 3]) }, () => this.#pick(secondEnds))
+    const choices = ['pause', 'resume', 'resume', 'skip', 'skip', 'unskip'] as const
+    const choice = happens(0.4) ? this.#pick(choices) : undefined
+    return { seconds, choice, losesRace: happens(0.15), isAfterRoot: happens(0.2) }
+  }
+
+  #checkChoices({ pausedAt, traffic, skipped, started, installers }: Installation): void {
+    if (pausedAt !== null && traffic > pausedAt)
+      throw new Error('it used the network during a pause')
+    const [before, now] = [started.at(-2), started.at(-1)]
+    if (now === undefined || now === before || !skipped.has(now.label)) return
+    const mustLeave = before !== undefined && (before.quality !== 'good' || before.isAborted)
+    if (!this.#hasRolledBack && !mustLeave && !installers.includes(now.label))
+      throw new Error(`it started ${now.label}, which its user has skipped`)
   }
 
   async #releaseWith(requires: Version['requires']): Promise<void> {
@@ -155,6 +193,7 @@ class UpdaterHistory {
     const killAt = (): number =>
       this.#hasKills && happens(0.1) ? Math.floor(random.next() ** 2 * 50) : Infinity
     installation.isOnline = !happens(0.1)
+    if (this.#hasActs) return this.#drawActs(installation)
     installation.isFull = happens(0.05)
     const faults = { app: killAt(), check: killAt(), isHelp: happens(0.1) }
     if (faults.app < Infinity) this.#wasKilled.add(installation)
@@ -180,7 +219,9 @@ class UpdaterHistory {
     const { isOnline, isFull } = installation
     const notes = `${isOnline ? '' : ', offline'}${isFull ? ', full' : ''}`
     this.#log(`${installations.indexOf(installation)} runs ${now?.label}${notes}`)
+    if (this.#hasActs) this.#log(`  ${JSON.stringify(this.#faults)}`)
     this.#checkStart(installation)
+    this.#checkChoices(installation)
     if (before === undefined || now === undefined) return
     if (hub.versions.indexOf(now) >= hub.versions.indexOf(before)) return
     if (!this.#mayLeave(installation, before))
