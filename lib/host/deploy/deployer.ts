@@ -32,7 +32,7 @@ import { haveSameValues } from '../../core/variables/values.ts'
 import { CrashPoint } from './home/crash-point.ts'
 import { Home } from './home/home.ts'
 import { JournalFile, type Notes } from './home/journal-file.ts'
-import { applyOwnership } from './home/ownership.ts'
+import { applyOwnership, checkOwnersLater } from './home/ownership.ts'
 import { releasesOfCommands } from './home/running-commands.ts'
 import { openRunFile, type RunFile } from './home/run-file.ts'
 import { TemporaryFiles } from './home/temporary-files.ts'
@@ -354,7 +354,8 @@ export class Deployer extends Resource {
       (slot) => slot?.status === 'up' || slot?.status === 'ending'
     )
     const { path, user, runnerFolders } = this.home
-    if (!isRunning) await applyOwnership(path, user, this.#log, runnerFolders)
+    const unchecked = isRunning ? [] : await applyOwnership(path, user, this.#log, runnerFolders)
+    if (unchecked.length > 0) this.own(checkOwnersLater(unchecked, this.#clock, this.#log))
     const temporary = this.own(new TemporaryFiles(this.#clock, this.home.appTemp))
     if (!isRunning && releasesOfCommands(this.home).length === 0) await temporary.cleanUnused()
     this.#launcherAge = launcherAge(view)

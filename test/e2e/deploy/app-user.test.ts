@@ -5,9 +5,10 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'brittle'
 import { launchedUser } from '../../../lib/daemon/run/launched-user.ts'
+import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { Home } from '../../../lib/host/deploy/home/home.ts'
-import { applyOwnership } from '../../../lib/host/deploy/home/ownership.ts'
+import { applyOwnership, checkOwnersLater } from '../../../lib/host/deploy/home/ownership.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import {
   createHome,
@@ -16,6 +17,7 @@ import {
 } from '../../../lib/host/sandbox/privileges/home-access.ts'
 import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
 import { copyNode } from '../../support/host/copy-node.ts'
+import { until } from '../../support/wait.ts'
 import { otherNodes } from '../../support/paths.ts'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
 import { requestApp, local, tryUpgrade } from '../../support/host/test-host.ts'
@@ -97,6 +99,32 @@ test('ownership covers every generation and nothing outside', options, async (t)
   for (const path of [...files, 'config/app.conf']) t.is((await fs.stat(at(path))).gid, 0, path)
 })
 
+test('a start does not wait for a large folder that has the right owner', options, async (t) => {
+  const home = await t.tmp()
+  const at = (path: string): string => join(home, path)
+  const ownerOf = async (path: string): Promise<number> => (await fs.stat(at(path))).uid
+  const apply = (user: AppUser) => applyOwnership(home, user, () => undefined)
+  for (const path of ['tmp/app', 'config', 'state', 'persist'])
+    await fs.mkdir(at(path), { recursive: true })
+  for (let index = 0; index < 300; index++) await fs.writeFile(at(`persist/m${index}`), '')
+  t.alike(await apply(first), [], 'a new user gets every file before the start')
+  t.is(await ownerOf('persist/m99'), first.uid)
+
+  for (const path of ['key', 'persist/z']) await fs.writeFile(at(path), '')
+  await fs.link(at('key'), at('persist/y'))
+  const unchecked = await apply(first)
+  t.is(await ownerOf('persist/z'), 0)
+  const clock = { ...realClock(), after: (_: number, run: () => void) => realClock().after(0, run) }
+  const check = checkOwnersLater(unchecked, clock, () => undefined)
+  await until(async () => (await ownerOf('persist/z')) === first.uid)
+  await check.close()
+  t.is(await ownerOf('key'), 0, 'a file outside keeps its owner')
+
+  for (const path of ['persist/a', 'persist/zz']) await fs.writeFile(at(path), '')
+  t.alike(await apply(first), [], 'one wrong owner in the sample makes the start wait')
+  t.is(await ownerOf('persist/zz'), first.uid)
+})
+
 test('a home that cannot be used is refused with the reason', options, async (t) => {
   const top = await t.tmp()
   await fs.mkdir(join(top, 'closed/inner/home'), { recursive: true, mode: 0o700 })
@@ -109,7 +137,8 @@ test('a home that cannot be used is refused with the reason', options, async (t)
 test('the app gets a copy of a Node that its user cannot reach', options, async (t) => {
   const script = `
     import { environment } from '${import.meta.resolve('../../../lib/host/deploy/spec/environment.js')}'
-    import { realDisk } from '${import.meta.resolve('../../../lib/host/system/disk.js')}'
+    import { realClock } from '../../../lib/host/system/clock.ts'
+import { realDisk } from '${import.meta.resolve('../../../lib/host/system/disk.js')}'
     import { Home } from '${import.meta.resolve('../../../lib/host/deploy/home/home.js')}'
     process.umask(0o077)
     const home = new Home(realDisk(), process.argv[1], ${JSON.stringify(first)})

@@ -2,7 +2,10 @@ import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import { persistFolder } from '../../../core/artifact/symlink-rules.ts'
-import type { Log } from '../../../core/base/ports.ts'
+import { attempt, OtaError } from '../../../core/base/errors.ts'
+import type { Clock, Log } from '../../../core/base/ports.ts'
+import { inBackground, type Closable } from '../../../core/base/resource.ts'
+import { SECOND } from '../../../core/base/units.ts'
 import { nullIfMissing } from '../../system/disk.ts'
 import { errnoOf } from '../../system/system-errors.ts'
 import { isGen } from './generation-meta.ts'
@@ -14,33 +17,73 @@ type Change = Owner & { readonly mode?: number }
 /** Null leaves an entry as it is. */
 type Rule = (stats: Stats, path: string) => Change | null
 
+interface Tree {
+  readonly top: string
+  readonly rule: Rule
+}
+
+/** A start waits for no more entries of a folder, if all of them have the right owner. */
+const sampledEntries = 200
+const startMs = 15 * SECOND
+
 /**
  * Applies a new, changed or removed `[app] user` to a prepared home while no app runs. It covers
  * every state generation, because a rollback uses an earlier one. Safe to repeat after a crash.
+ * Returns the large folders that seem to be right, for `checkOwnersLater`.
  */
 export async function applyOwnership(
   home: string,
   user: Owner | null,
   log: Log,
   runnerFolders: readonly string[] = []
-): Promise<void> {
-  if (process.getuid?.() !== 0) return
+): Promise<readonly Tree[]> {
+  if (process.getuid?.() !== 0) return []
   // The owner of this folder is the only record of a removed user, so it changes last.
   const tmp = join(home, 'tmp', 'app')
   const previous = await fs.lstat(tmp)
-  if (user === null && previous.uid === 0) return
+  if (user === null && previous.uid === 0) return []
   const { uid, gid } = user ?? { uid: 0, gid: 0 }
   const own: Rule = (stats) => (stats.uid === uid && stats.gid === gid ? null : { uid, gid })
   const ownState: Rule = (stats, path) => (isInAny(runnerFolders, path) ? null : own(stats, path))
   const revoke: Rule = (stats) => (stats.gid === previous.gid ? { uid: stats.uid, gid } : null)
-  await changeTree(join(home, 'config'), user === null ? revoke : readableBy(user), log)
-  for (const entry of await fs.readdir(join(home, 'state'), { withFileTypes: true })) {
-    if (!entry.isDirectory() || !isGen(entry.name)) continue
-    await changeTree(join(home, 'state', entry.name), ownState, log)
-  }
+  await changeTree({ top: join(home, 'config'), rule: user ? readableBy(user) : revoke }, log)
+  const trees = (await fs.readdir(join(home, 'state'), { withFileTypes: true }))
+    .filter((entry) => entry.isDirectory() && isGen(entry.name))
+    .map(({ name }) => ({ top: join(home, 'state', name), rule: ownState }))
   const persist = await nullIfMissing(fs.realpath(join(home, persistFolder)))
-  if (persist !== null) await changeTree(persist, own, log)
-  await changeTree(tmp, own, log)
+  if (persist !== null) trees.push({ top: persist, rule: own })
+  const unfinished: Tree[] = []
+  for (const tree of [...trees, { top: tmp, rule: own }]) {
+    // A folder changes after its content, so an interrupted change leaves the top as it was.
+    const isRight = tree.rule(await fs.lstat(tree.top), '') === null
+    let left = isRight ? sampledEntries : Infinity
+    const goesOn = (needsChange: boolean): boolean => (left = needsChange ? Infinity : left - 1) > 0
+    if (!(await changeTree(tree, log, goesOn))) unfinished.push(tree)
+  }
+  return unfinished
+}
+
+/** Corrects the owners in large folders once the app has had time to start. */
+export function checkOwnersLater(trees: readonly Tree[], clock: Clock, log: Log): Closable {
+  let isOpen = true
+  const check = async (): Promise<void> => {
+    for (const { top, rule } of trees) {
+      // A running app could replace a link, or let the walk count one hard link twice.
+      const safeRule: Rule = (stats, path) =>
+        stats.isDirectory() || (stats.isFile() && stats.nlink === 1) ? rule(stats, path) : null
+      // The app may remove a folder meanwhile. The next start checks again.
+      await attempt(() => changeTree({ top, rule: safeRule }, log, () => isOpen))
+    }
+  }
+  let checking = Promise.resolve()
+  const cancel = clock.after(startMs, () => void (checking = check().catch(inBackground)))
+  return {
+    async close() {
+      isOpen = false
+      cancel()
+      await checking
+    }
+  }
 }
 
 /** The operator keeps the files; the app's group may read them. */
@@ -54,24 +97,40 @@ function readableBy(user: Owner): Rule {
   }
 }
 
-/** Changes nothing outside `top`: no symlink target, and no file with a hard link elsewhere. */
-async function changeTree(top: string, rule: Rule, log: Log): Promise<void> {
-  if (!(await fs.lstat(top)).isDirectory()) return
+/**
+ * Changes nothing outside `top`: no symlink target, and no file with a hard link elsewhere. Returns
+ * false if `goesOn` has ended the walk.
+ */
+async function changeTree(
+  { top, rule }: Tree,
+  log: Log,
+  goesOn = (_needsChange: boolean): boolean => true
+): Promise<boolean> {
+  if ((await nullIfMissing(fs.lstat(top)))?.isDirectory() !== true) return true
   const pending = new Map<string, { path: string; links: number; why: string }>()
-  await walkState(top, async (found) => {
+  const ended = new OtaError('INTERNAL', 'the walk has been ended')
+  const visit = async (found: StateEntry): Promise<void> => {
     const { stats, path, inode } = found
     const change = rule(stats, path)
+    if (!goesOn(change !== null)) throw ended
     if (change === null) return
     const links = (pending.get(inode)?.links ?? 0) + 1
     const isShared = !stats.isDirectory() && links < stats.nlink
     const why = isShared ? 'it has a hard link outside this folder' : await apply(found, change)
     if (why === null) pending.delete(inode)
     else pending.set(inode, { path, links, why })
-  })
+  }
+  try {
+    await walkState(top, visit)
+  } catch (error) {
+    if (error === ended) return false
+    throw error
+  }
   const [first] = pending.values()
-  if (first === undefined) return
+  if (first === undefined) return true
   const message = `cannot change the owner of ${join(top, first.path)}: ${first.why}`
   log('owner-not-changed', { message, count: pending.size })
+  return true
 }
 
 /** Returns why it failed, or null. */
