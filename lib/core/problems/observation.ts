@@ -58,7 +58,9 @@ export function mayBeOver(node: Observed): boolean {
 
 /** Whether a rollback has failed without blame on the release, and the app has worked since. */
 export function hasRecovered(node: Observed): boolean {
-  return worksAgain(node) && node.faults?.diagnosis?.isUnblamed === true
+  // Requests succeed long before the analysis has compared the app again.
+  const works = worksAgain(node) || node.observation?.result === 'works'
+  return works && node.faults?.diagnosis?.isUnblamed === true
 }
 
 export const recoveredText = 'the app works again after an attempt to roll back'

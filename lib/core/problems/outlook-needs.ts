@@ -32,7 +32,12 @@ interface Need {
 export function findNeed(facts: OutlookFacts): Need | null {
   const stop = sharedNumber(facts) ?? endedBadly(facts)
   if (stop !== null || facts.state === 'pending-halt' || facts.state === 'unknown') return stop
-  const held = suspension(facts) ?? openFailures(facts) ?? finding(facts) ?? approval(facts)
+  const held =
+    suspension(facts) ??
+    openFailures(facts) ??
+    brokenRollback(facts) ??
+    finding(facts) ??
+    approval(facts)
   if (held !== null || facts.isPlanned) return held
   return (
     wrongVariables(facts) ??
@@ -145,6 +150,22 @@ function openFailures(facts: OutlookFacts): Need | null {
     ...(suspect === null ? [] : [resume('if a report is false', [...excluded, suspect])])
   ]
   return { cause: 'failed', text: failedText(facts), remedies }
+}
+
+/** A node does not leave the signers' rollback by itself, even if that fails its requests. */
+function brokenRollback(facts: OutlookFacts): Need | null {
+  const { view, nodes, release } = facts
+  const [first, ...others] = problemsWith(facts, 'regression').filter(({ node }) =>
+    nodes.some(({ key, faults }) => key === node?.key && faults?.finding?.state === 'regressed')
+  )
+  if (first === undefined || !waitOfKind(view.waits, 'finding')) return null
+  const names = namesOf([first, ...others].flatMap(({ node }) => node ?? []))
+  const goOn = remedy('to install it on the other nodes all the same', {
+    kind: 'widen-all',
+    release
+  })
+  const text = `it measures worse on ${names}, and no further node installs it`
+  return { cause: 'question', text, remedies: [...first.remedies, goOn] }
 }
 
 /** A node keeps the release, but does not pass it. Without such a problem, a check is only pending. */

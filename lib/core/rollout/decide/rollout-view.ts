@@ -24,7 +24,6 @@ import { intermittentHold } from '../stages/intermittent-plan.ts'
 import { lostCanaries } from '../stages/lost-canaries.ts'
 import { namedNodes } from '../state/node-names.ts'
 import { waitOfKind, type Wait } from '../state/wait.ts'
-import { describeWaits } from '../state/wait-text.ts'
 import { hasSucceeded } from '../../evidence/reports/reporter.ts'
 
 /** Summarizes the live or most recent rollout for `status` and `watch`. */
@@ -47,7 +46,6 @@ export function buildRolloutView(
   const small = progress === 'by-node'
   const context = { input, facts: live, wakeup: new NextWakeup(input.nowMs) }
   const stall = findStall(context, run)
-  const waits = findWaits(context, run, stall)
   const good = small
     ? input.pool.reporters(live.hex).filter(hasSucceeded).length
     : progress === 'by-reports'
@@ -75,8 +73,7 @@ export function buildRolloutView(
     members,
     e: toE(evaluateGate(aggregate, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),
-    waits,
-    reasons: describeWaits(waits),
+    waits: findWaits(context, run, stall),
     next: findAwaited(context, run),
     ...(isLastStep(context, run) && { isLastStep: true }),
     ...(needsSigners(context, run) && { needsSigners: true }),
@@ -159,7 +156,6 @@ export const emptyView: RolloutView = {
   e: 1,
   reading: { tag: 'none', voters: 0 },
   waits: [],
-  reasons: [],
   next: null,
   queued: []
 }

@@ -117,8 +117,6 @@ export interface RolloutView {
   readonly reading: MajorityVerdict
   /** What keeps it from advancing, with the cause of a stall first. Empty in the usual course of its plan. */
   readonly waits: readonly Wait[]
-  /** `waits` in words. */
-  readonly reasons: readonly string[]
   /** What the plan's next step needs other than time, or null. */
   readonly next: Wait | null
   /** Set once the last node of a queue has begun, so that a suspension does not keep it from completing. */

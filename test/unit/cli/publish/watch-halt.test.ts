@@ -94,7 +94,6 @@ function haltedRow(release: HaltedRollout['release']): HaltedRollout {
       reading: { tag: 'none', voters: 0 },
       waits: [],
       next: null,
-      reasons: ['worse than tolerated'],
       queued: []
     },
     approvals: { shadows: null, votes: null, endorsement: null }

@@ -231,6 +231,15 @@ test('a node that asks needs a person, also in its second attempt', (t) => {
   }
 })
 
+test('a release that a node finds broken and keeps needs a person', (t) => {
+  const nodes = [
+    canary({ faults: { finding: { state: 'regressed', text: 'most requests fail' } } })
+  ]
+  const finding = { kind: 'finding', nodes: named('a'), finding: null, hasStatus: true } as const
+  const { outlook } = look({ state: 'hold', nodes, waits: [finding] })
+  t.alike([outlook?.needsPerson, outlook?.remedies.at(-1)?.kind], [true, 'widen-all'])
+})
+
 test('a finding is not about the version to which its node is rolling back', (t) => {
   const leaving = makeRow('a', {
     release: 'one',

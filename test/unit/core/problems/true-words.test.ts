@@ -65,6 +65,9 @@ test('a node that could not roll back says "failed" only of a release that it bl
     )
   )
   t.ok(first({}).startsWith('PROBLEM a: 2.0.0 failed and is still installed'))
+  const observation = { result: 'works', forMs: 0, ageMs: 0 }
+  const serving = linesOf(nodeWith({ isUnblamed: true }, {}, { ...stuck, observation }))[0]
+  t.is(serving, first({ worksAgain: true, isUnblamed: true }), 'as soon as its requests succeed')
 })
 
 test('a route that fails before and after a rollback is an outage, without advice to go forward', (t) => {
