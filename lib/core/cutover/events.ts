@@ -172,6 +172,8 @@ export type Event =
       /** Somebody has asked for a restart, and waits for it. */
       readonly isManual?: boolean
     }
+  /** The app has files of its own, so the release must not run beside another version. */
+  | { readonly tag: 'own-files'; readonly release: ReleaseName; readonly maxPauseMs: number | null }
   /** A node has reported that the release works. */
   | { readonly tag: 'worked-elsewhere'; readonly release: ReleaseName }
   /** The release's start converts the data, which its predecessor on this node then cannot read. */

@@ -45,6 +45,7 @@ import type { CutoverState } from './state.ts'
 import { dropPrevious, tick } from './edges/deadlines.ts'
 import { versionsInUse, StepBuilder, type Step } from './step-builder.ts'
 import type { UnquarantineLine } from '../records/journal-line.ts'
+import { onOwnFiles } from './edges/own-files.ts'
 import { onProcessFinding } from './edges/process-finding.ts'
 import { followTrialClock } from './trial-clock.ts'
 import { onMachineTest } from './edges/unclean-stops.ts'
@@ -78,6 +79,7 @@ function handle(builder: StepBuilder, event: Event): boolean {
   if (event.tag === 'reconfigured') return retryWithNewSettings(builder, event)
   if (event.tag === 'apply-settings') return applySettings(builder, event)
   if (event.tag === 'traffic') return onTraffic(builder, event)
+  if (event.tag === 'own-files') return onOwnFiles(builder, event)
   if (event.tag === 'process-finding') return onProcessFinding(builder, event)
   if (event.tag === 'analysis') return onAnalysis(builder, event)
   if (event.tag === 'machine-test') return onMachineTest(builder)
@@ -105,6 +107,7 @@ type DispatchedEvent = Exclude<
       | 'apply-settings'
       | 'process-finding'
       | 'traffic'
+      | 'own-files'
       | 'still-starting'
       | 'start-again'
   }

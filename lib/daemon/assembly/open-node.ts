@@ -347,6 +347,7 @@ function deployerDeps(deployer: Deployer, { disk }: DaemonContext) {
     verifyCommand: deployer.folders.verifyCommand,
     responsibility: () => deployer.responsibility,
     mustStopFirst: async () => await deployer.mustStopFirst(),
+    findOwnFiles: async (release) => await deployer.writes.recheck(release),
     needsReleaseCommand: async (op, release) =>
       (await deployer.services.isCheckDue(op, release)) ||
       (await deployer.folders.command.isDue(op, release)),

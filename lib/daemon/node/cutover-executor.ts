@@ -10,6 +10,7 @@ import { isRestartOp } from '../../core/cutover/edges/operation.ts'
 import type { Step } from '../../core/cutover/step-builder.ts'
 import { loggedTag, type Event } from '../../core/cutover/events.ts'
 import type { CutoverState, Op } from '../../core/cutover/state.ts'
+import { beginsOverlap } from '../../core/cutover/edges/own-files.ts'
 import { step } from '../../core/cutover/state-machine.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -53,6 +54,7 @@ export interface CutoverExecutorDeps {
     | 'homes'
     | 'mustStopFirst'
     | 'needsReleaseCommand'
+    | 'findOwnFiles'
   >
   readonly options: Pick<NodeOptions, 'platform'>
   readonly queue: FailStopQueue
@@ -200,10 +202,15 @@ export class CutoverExecutor {
   }
 
   /** Every planned stop of the app passes here. A step that the guard refuses is discarded. */
-  async #tryStep(event: Event): Promise<'taken' | 'ignored' | 'refused'> {
-    const { ports, stops } = this.#deps
+  async #tryStep(event: Event, isRepeated = false): Promise<'taken' | 'ignored' | 'refused'> {
+    const { ports, stops, services } = this.#deps
     const nowMs = this.#deps.nowMs()
     const next = step(this.#state, event, nowMs)
+    const overlapping = beginsOverlap(this.#state, next.state)
+    if (overlapping !== null && services.findOwnFiles !== undefined && !isRepeated) {
+      const found = await services.findOwnFiles(overlapping)
+      if (found !== null && (await this.step(found))) return await this.#tryStep(event, true)
+    }
     if (next.ignored) {
       ports.log('ignored', { event: loggedTag(event), state: this.#state.op?.state ?? 'idle' })
       return 'ignored'

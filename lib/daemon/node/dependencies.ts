@@ -1,4 +1,5 @@
 /** The dependencies and options of a `Node`. */
+import type { Event } from '../../core/cutover/events.ts'
 import type { Clock, Disk, Log } from '../../core/base/ports.ts'
 import type { Authority } from '../../core/authority/authority.ts'
 import type { OwnEvidenceLog } from '../../core/authority/own-evidence-log.ts'
@@ -77,6 +78,8 @@ export interface NodeDeps {
   readonly responsibility?: () => number
   /** Whether the memory or a port is not enough for two versions at once. Default: false. */
   readonly mustStopFirst?: () => Promise<boolean>
+  /** The event `own-files`, if the app has written files that forbid an overlap with the release. */
+  readonly findOwnFiles?: (release: string) => Promise<Event | null>
   /** Whether an op's release command has yet to succeed. Default: false. */
   readonly needsReleaseCommand?: (op: number, release: string) => Promise<boolean>
   /** Describes the disk space shortfall for a release; empty if there is none. */

@@ -1,4 +1,5 @@
 /** Reports how the app is deployed: its user, limits, parameters, last shadow and failures. */
+import type { DataCopy } from '../../host/deploy/state/data-copies.ts'
 import type { UncleanStopsView } from '../../core/cutover/edges/unclean-stops.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { readRunSpec } from '../../host/deploy/spec/runspec.ts'
@@ -59,6 +60,8 @@ export interface DeploymentView extends RunnerStatus {
   readonly params: ActiveParams | null
   /** Some of what the app wrote outside its persistent paths, relative to the home. Absent if none. */
   readonly written?: readonly string[]
+  /** The copies of the app's data from before a release that has failed. Absent if none. */
+  readonly dataCopies?: readonly DataCopy[]
   /** Present while the next release's command runs or waits for its turn. */
   readonly releaseCommand?: CommandPhase
   /** The workers and scheduled jobs of the installed release. Absent if it has none. */
@@ -112,6 +115,9 @@ export async function readDeploymentView(
   if (spec !== null && (await ignoresArguments(disk, spec, home.tree(spec.release))))
     warnings.push(ignoredArgumentsText)
   const failedChecks = checkFailures(deployer, running)
+  const isInDoubt = ({ release }: DataCopy): boolean =>
+    release !== running || deployer.failures.all.some((failure) => failure.release === release)
+  const dataCopies = (await deployer.copies.list()).filter(isInDoubt)
   const { unfollowed } = deployer.hooks.final
   return {
     ...added,
@@ -122,6 +128,7 @@ export async function readDeploymentView(
     ...(warnings.length > 0 && { warnings }),
     ...(phase !== null && { releaseCommand: phase }),
     ...(paths.length > 0 && { written: paths }),
+    ...(dataCopies.length > 0 && { dataCopies }),
     ...(spec !== null && !isSelected(spec, mainProcess) && { isMainOff: true }),
     ...lastFindings(
       (await readLastRegressions(disk, home.path)).map((one) =>

@@ -38,7 +38,7 @@ import { openRunFile, type RunFile } from './home/run-file.ts'
 import { TemporaryFiles } from './home/temporary-files.ts'
 import { takeLock } from './home/lock.ts'
 import { AppMeasurements } from './measure/app-measurements.ts'
-import { FileExecutor } from './install/file-executor.ts'
+import { FileExecutor, isRollbackPlan } from './install/file-executor.ts'
 import { lacksMemory, residentBytes } from './requirements/memory-check.ts'
 import { ProcessExecutor, type ProcessCommand } from './supervisor/process-executor.ts'
 import { ProcessMonitor } from './supervisor/process-monitor.ts'
@@ -55,6 +55,8 @@ import { SlotDispatcher } from './slot-dispatcher.ts'
 import { competeForPort } from './spec/addresses.ts'
 import { keepDefaultProxies } from './spec/default-proxies.ts'
 import { recoverHome } from './recover-home.ts'
+import { DataCopies } from './state/data-copies.ts'
+import { WriteMonitor } from './state/write-monitor.ts'
 import { OperatorHooks } from './state/operator-hooks.ts'
 import { PersistDiskMonitor } from './trees/persist-disk-monitor.ts'
 import { SettingsHandover } from './settings-handover.ts'
@@ -82,6 +84,8 @@ export class Deployer extends Resource {
   readonly hooks: OperatorHooks
   readonly furtherProcesses: ProcessMonitor
   readonly persistDisk: PersistDiskMonitor
+  readonly writes: WriteMonitor
+  readonly copies: DataCopies
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -118,7 +122,10 @@ export class Deployer extends Resource {
     this.mask = new OutputMask({ clock, disk, home: options.home })
     const variablesOf = (release: string) => options.variables?.for(release, this.#state) ?? []
     const findMissingDisk = async (release: string) => await this.persistDisk.faultOf(release)
+    const context = { clock, disk, log, home: this.home }
+    this.writes = this.own(new WriteMonitor({ ...context, emit: (event) => this.#emit(event) }))
     const own = {
+      writes: this.writes,
       launcherAge: () => this.#launcherAge,
       findMissingDisk,
       hooks: () => this.hooks,
@@ -152,6 +159,14 @@ export class Deployer extends Resource {
     const isIntact = async (release: string) => (await this.repair.trees?.check(release)) ?? true
     this.settings = this.own(new SettingsHandover({ ...parts, mustStopFirst, isIntact }))
     this.furtherProcesses = this.own(new ProcessMonitor(parts))
+    this.copies = this.own(
+      new DataCopies({
+        ...parts,
+        adoptFiles: (release) => this.#files.prepareToRun(release, { isUpgrade: true }),
+        isRollback: (release) => isRollbackPlan(options.release(release)?.policy),
+        awaitOldProcesses: (timeMs) => this.furtherProcesses.awaitReplaced(timeMs)
+      })
+    )
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
 
@@ -223,6 +238,7 @@ export class Deployer extends Resource {
     this.#state = state
     await this.#run?.follow(state)
     this.#crash.passed(lines)
+    await this.writes.onStep(state)
     this.settings.onStep(lines, state)
     this.hooks.final.check()
     this.furtherProcesses.watch()
@@ -456,7 +472,10 @@ export class Deployer extends Resource {
       case 'prepare':
       case 'flip':
         return async () => {
-          if (command.tag === 'flip') await this.fileTimes.beforeFlip(command.pointer)
+          if (command.tag === 'flip') {
+            await this.fileTimes.beforeFlip(command.pointer)
+            await this.copies.beforeFlip()
+          }
           const event = await this.#files.perform(command)
           if (command.tag === 'flip' && event?.tag === 'flipped') {
             await this.services.onFlipped(command.pointer)
@@ -468,10 +487,13 @@ export class Deployer extends Resource {
           const users = [this.services, this.furtherProcesses]
           const used = await Promise.all(users.map(async (user) => await user.releasesInUse()))
           await this.folders.keepOnly([...command.keep, ...used.flat()])
+          this.copies.keepOnly(command.keep)
         }
       case 'release-command':
         return async () => {
-          if (!(await this.services.beginCheck(command))) this.folders.runCommand(command)
+          if (await this.services.beginCheck(command)) return
+          await this.copies.beforeCommand()
+          this.folders.runCommand(command)
         }
       case 'start':
       case 'keep':

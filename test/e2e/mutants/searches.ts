@@ -2,6 +2,7 @@
 import { playClients } from '../../support/core/client-verdicts.ts'
 import { playDelays } from '../../support/core/rollout/delayed-fleet.ts'
 import { playWorker } from '../../support/core/workers.ts'
+import { playOrdersAlone } from '../../support/host/orders-history.ts'
 import { playAnalysis } from '../../support/histories/analysis-history.ts'
 import { drawBusyHistory } from '../../support/histories/busy-history.ts'
 import { playFollowerSpread } from '../../support/histories/follower-spread-history.ts'
@@ -42,6 +43,7 @@ export const searches = {
   lies: async (seed: number) =>
     (await playLying(drawLyingHistory(seed))).violation?.message ?? null,
   machines: async (seed: number) => (await playMachine(drawMachineHistory(seed))).violation,
+  orders: playOrdersAlone,
   proof: async (seed: number) => (await playProof(drawProofHistory(seed))).violation,
   quits: async (seed: number) => (await playUpdaters(lastSeedWithoutQuits + seed)).violation,
   superseded: async (seed: number) =>

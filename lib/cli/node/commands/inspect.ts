@@ -10,7 +10,8 @@ import { formatTime } from '../../../host/system/date-time.ts'
 import { formatFleet } from '../views/fleet-versions.ts'
 import type { FleetView } from '../../../daemon/status/fleet-versions.ts'
 import { readKills } from '../../../host/launcher/kill-log.ts'
-import { parseHistory, withKills } from '../views/history.ts'
+import { readDataHistory } from '../../../host/deploy/state/data-history.ts'
+import { parseHistory, withEntries, withKills } from '../views/history.ts'
 import { resolveHome, askDaemon } from '../paths.ts'
 import { formatMetrics } from '../views/metrics.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
@@ -46,7 +47,10 @@ export async function history(context: CommandContext): Promise<CommandResult> {
     })
   }
   const { rows: steps, fault } = parseHistory(bytes, await readShadowReports(realDisk(), home))
-  const rows = withKills(steps, readKills(home))
+  const rows = withEntries(
+    withKills(steps, readKills(home)),
+    await readDataHistory(realDisk(), home)
+  )
   const labelOf = await loadLabels(home)
   const labelled = rows.map((row) => ({ ...row, label: labelOf(row.release) }))
   const width = Math.max(0, ...labelled.map(({ label }) => escapeText(label).length))

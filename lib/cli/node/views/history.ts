@@ -81,18 +81,26 @@ export function parseHistory(
   return { rows: shown.flatMap((line) => toEntry(line, reports) ?? []), fault }
 }
 
-/** Inserts the kills by their time. The journal keeps its order, even where the clock was set back. */
+/** Inserts entries by their time. The journal keeps its order, even where the clock was set back. */
+export function withEntries(
+  rows: readonly HistoryEntry[],
+  entries: readonly HistoryEntry[]
+): readonly HistoryEntry[] {
+  const merged = [...rows]
+  for (const entry of entries)
+    merged.splice(merged.findLastIndex((row) => row.atMs <= entry.atMs) + 1, 0, entry)
+  return merged
+}
+
 export function withKills(
   rows: readonly HistoryEntry[],
   kills: readonly Kill[]
 ): readonly HistoryEntry[] {
-  const merged = [...rows]
-  for (const kill of kills) {
-    const { atMs, release } = kill
-    const index = merged.findLastIndex((row) => row.atMs <= atMs) + 1
-    merged.splice(index, 0, { atMs, release, what: 'killed', text: describeKill(kill) })
-  }
-  return merged
+  return withEntries(rows, kills.map(killEntry))
+}
+
+function killEntry(kill: Kill): HistoryEntry {
+  return { atMs: kill.atMs, release: kill.release, what: 'killed', text: describeKill(kill) }
 }
 
 /** The journal has one value for skipped and inconclusive; the report tells them apart. */

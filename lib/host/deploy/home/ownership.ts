@@ -13,6 +13,9 @@ import { isInAny, isSameFile, walkState, type StateEntry, type Owner } from './w
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
 
+/** Holds the copies of a state or `persist` folder that is on another disk than the home. */
+export const copiesOnDisk = '.upswell-copies'
+
 type Change = Owner & { readonly mode?: number }
 /** Null leaves an entry as it is. */
 type Rule = (stats: Stats, path: string) => Change | null
@@ -51,7 +54,8 @@ export async function applyOwnership(
     .filter((entry) => entry.isDirectory() && isGen(entry.name))
     .map(({ name }) => ({ top: join(home, 'state', name), rule: ownState }))
   const persist = await nullIfMissing(fs.realpath(join(home, persistFolder)))
-  if (persist !== null) trees.push({ top: persist, rule: own })
+  const ownData: Rule = (stats, path) => (isInAny([copiesOnDisk], path) ? null : own(stats, path))
+  if (persist !== null) trees.push({ top: persist, rule: ownData })
   const unfinished: Tree[] = []
   for (const tree of [...trees, { top: tmp, rule: own }]) {
     // A folder changes after its content, so an interrupted change leaves the top as it was.

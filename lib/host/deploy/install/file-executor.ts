@@ -30,6 +30,7 @@ import {
 } from '../spec/runspec.ts'
 import { runLocalHook } from '../state/local-hook.ts'
 import type { OperatorHooks } from '../state/operator-hooks.ts'
+import type { WriteMonitor } from '../state/write-monitor.ts'
 import { planHandover } from '../state/handover-plan.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
@@ -78,6 +79,7 @@ export interface FileExecutorOptions {
   readonly launcherAge?: () => LauncherAge
   /** The fault, if the release needs `persist/` and its disk is missing. */
   readonly findMissingDisk?: (release: string) => Promise<string | null>
+  readonly writes?: Pick<WriteMonitor, 'applyTo'>
   /** Receives failure messages; the journal keeps only the reason code. */
   readonly log?: Log
   readonly failures?: FailureRecorder
@@ -298,7 +300,8 @@ export class FileExecutor {
 
   async #createSpec(candidate: Candidate): Promise<RunSpec> {
     const runner = this.#options.runners.accepting(candidate.ota)
-    return await runner.createSpec(candidate, this.#localFor(candidate.release), this.#site)
+    const spec = await runner.createSpec(candidate, this.#localFor(candidate.release), this.#site)
+    return (await this.#options.writes?.applyTo(spec)) ?? spec
   }
 
   async #checkSpec(spec: RunSpec): Promise<void> {

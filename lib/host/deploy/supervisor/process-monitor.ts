@@ -76,10 +76,20 @@ export class ProcessMonitor {
     await this.#ask('stop-run', { name })
   }
 
-  /** False if this monitor was closed first. */
-  async untilGone(isMeant: (view: ProcessView) => boolean): Promise<boolean> {
+  /** Whether every process of a replaced version has exited, or does so within `timeMs`. */
+  async awaitReplaced(timeMs: number): Promise<boolean> {
+    await this.#ask('list')
+    return await this.untilGone(({ slot }) => slot === null, timeMs)
+  }
+
+  /** False if this monitor was closed, or the time was up, first. */
+  async untilGone(isMeant: (view: ProcessView) => boolean, timeMs = Infinity): Promise<boolean> {
+    const { clock } = this.#deps
+    const endMs = clock.steadyMs() + timeMs
     while (!this.#isClosed && this.view.instances.some((one) => isMeant(one) && isAlive(one))) {
-      await new Promise<void>((resolve) => void this.#deps.clock.after(stoppingPollMs, resolve))
+      const waitMs = Math.min(stoppingPollMs, endMs - clock.steadyMs())
+      if (waitMs <= 0) return false
+      await new Promise<void>((resolve) => void clock.after(waitMs, resolve))
       await this.#ask('list')
     }
     return !this.#isClosed

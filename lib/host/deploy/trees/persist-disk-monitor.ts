@@ -20,6 +20,7 @@ import {
 } from '../../system/persist-disk.ts'
 import { isSystemError } from '../../system/system-errors.ts'
 import type { FailureStore } from '../diagnostics/failure-store.ts'
+import { copiesOnDisk } from '../home/ownership.ts'
 import type { HomeContext } from '../spec/installation.ts'
 
 interface PersistDiskDeps extends HomeContext {
@@ -176,7 +177,8 @@ async function takeSample(root: string): Promise<DiskRecord['sample']> {
     let left = sampleMax
     for await (const { name } of (await unlessGone(fs.opendir(join(root, folder)))) ?? []) {
       const path = join(folder, name)
-      const stats = path === 'lost+found' ? null : await unlessGone(fs.lstat(join(root, path)))
+      const isData = path !== 'lost+found' && path !== copiesOnDisk
+      const stats = !isData ? null : await unlessGone(fs.lstat(join(root, path)))
       if (stats?.isDirectory() === true) folders.push(path)
       // SQLite removes its journals at a clean exit.
       else if (stats?.isFile() === true && !/-(?:wal|shm|journal)$/.test(name))

@@ -1,0 +1,115 @@
+/** The copy of an app's data from before another version opened it. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import { join } from 'node:path'
+import test from 'brittle'
+import { GIB, MIB } from '../../../../lib/core/base/units.ts'
+import { copyData, requireRoom } from '../../../../lib/host/deploy/snapshot/copy-data.ts'
+import { openOrdersNode, type OrdersNode } from '../../../support/host/orders-app.ts'
+import { waitFor } from '../../../support/wait.ts'
+
+const timeout = 120_000
+const destroy = "fs.writeFileSync(file, ''); process.exit(1)"
+
+/** The orders in each copy, oldest first. */
+async function copied({ host }: OrdersNode, file: string): Promise<readonly string[]> {
+  const { copies } = host.daemon.deployer
+  await host.daemon.deployer.idle()
+  await copies.close()
+  return (await copies.list()).map(({ path }) => fs.readFileSync(join(path, file), 'utf8').trim())
+}
+
+test('one whole copy is kept, and never restored', { timeout }, async (t) => {
+  const node = await openOrdersNode(t, 'state', { a: {}, b: {}, c: {}, d: { atStart: destroy } })
+  const state = join(node.home, 'state', 'live')
+  await node.save('one')
+  fs.mkdirSync(join(state, 'store'), 0o750)
+  fs.writeFileSync(join(state, 'store', 'CORESTORE'), 'core', { mode: 0o640 })
+  fs.linkSync(join(state, 'store', 'CORESTORE'), join(state, 'linked'))
+  fs.symlinkSync('/nowhere', join(state, 'link'))
+  await node.install('b')
+  await node.save('two')
+  await node.install('c')
+  t.alike(await copied(node, 'state/orders'), ['one\ntwo'])
+  const [{ path } = { path: '' }] = await node.host.daemon.deployer.copies.list()
+  const { mode, nlink } = fs.statSync(join(path, 'state/store/CORESTORE'))
+  t.alike([mode & 0o777, nlink, fs.statSync(path).mode & 0o777], [0o640, 2, 0o700])
+  t.is(fs.readlinkSync(join(path, 'state/link')), '/nowhere')
+  t.is(fs.readdirSync(join(node.home, 'copies')).length, 1)
+
+  t.is(await node.install('d'), 'c')
+  t.alike(await node.orders(), [])
+  t.alike(await copied(node, 'state/orders'), ['one\ntwo'])
+})
+
+test('a copy of damaged data replaces no good one', { timeout }, async (t) => {
+  const bad = { atStart: destroy }
+  const node = await openOrdersNode(t, 'persist', { a: {}, b: bad, c: {}, d: {} })
+  await node.save('one')
+  t.is(await node.install('b'), 'a')
+  node.host.daemon.dispatch({ tag: 'clear', release: 'b'.repeat(52) })
+  t.is(await node.install('b'), 'a')
+  t.alike(await copied(node, 'persist/data/orders'), ['one'], 'a second attempt')
+  await node.save('two')
+  await node.install('c')
+  t.alike(await copied(node, 'persist/data/orders'), ['one', 'two'], 'the fix')
+  await node.install('d')
+  t.alike(await copied(node, 'persist/data/orders'), ['two'], 'they go with the previous version')
+})
+
+test('the copy is made before a release command opens the data', { timeout }, async (t) => {
+  const run = ['sh', '-c', 'echo migrated > data/orders']
+  const node = await openOrdersNode(t, 'persist', { a: {}, b: { ota: { release: { run } } } })
+  await node.save('one')
+  await node.install('b')
+  t.alike([await node.orders(), await copied(node, 'persist/data/orders')], [['migrated'], ['one']])
+})
+
+test('data that cannot be copied within maxPause is upgraded without', { timeout }, async (t) => {
+  const node = await openOrdersNode(t, 'state', { a: {}, b: { handover: { maxPause: 5 } } })
+  const folder = join(node.home, 'state', 'live')
+  await node.save('one')
+  for (let count = 0; count <= 10_000; count++)
+    fs.linkSync(join(folder, 'orders'), join(folder, `${count}`))
+  t.is(await node.install('b'), 'b')
+  t.alike(await copied(node, 'state/orders'), [])
+  t.ok((await node.history()).some((text) => /without a copy .* would take too long/.test(text)))
+})
+
+test('a copy leaves room on the disk, and ends at its time limit', async (t) => {
+  const folder = await t.tmp()
+  const size = { bytes: MIB, files: 1, changedMs: 0 }
+  const { bavail, bsize } = fs.statfsSync(folder)
+  await requireRoom(folder, size)
+  await t.exception(requireRoom(folder, { ...size, bytes: 0.6 * bavail * bsize }), /of free disk/)
+  const [from, into] = [join(folder, 'from'), join(folder, 'into')]
+  fs.mkdirSync(from)
+  await t.exception(copyData(from, into, { size: { ...size, bytes: GIB }, timeMs: 0 }), /too long/)
+})
+
+const hasOtherDisk = spawnSync('test', ['-w', '/dev/shm']).status === 0
+
+test(
+  'data on another disk is copied within that disk',
+  { timeout, skip: !hasOtherDisk },
+  async (t) => {
+    const disk = fs.mkdtempSync('/dev/shm/upswell-')
+    t.teardown(() => fs.rmSync(disk, { recursive: true }))
+    const node = await openOrdersNode(t, 'persist', { a: {}, b: {}, c: {} })
+    const persist = join(node.home, 'persist')
+    await node.save('one')
+    await node.host.stop()
+    execFileSync('mv', [join(persist, 'data'), disk])
+    fs.rmdirSync(persist)
+    fs.symlinkSync(disk, persist)
+    await node.host.start()
+    await node.settled()
+    await node.install('b')
+    await node.save('two')
+    await node.install('c')
+    t.alike(await copied(node, 'persist/data/orders'), ['one\ntwo'])
+    const copies = join(disk, '.upswell-copies')
+    await waitFor('one copy', () => fs.readdirSync(copies).length === 1)
+    t.alike(fs.readdirSync(join(copies, String(fs.readdirSync(copies)[0]))), ['data'])
+  }
+)
