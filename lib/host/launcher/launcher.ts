@@ -269,7 +269,7 @@ export class Launcher {
         this.#log(`slot-${event.what}`, { slot: name })
         // A restarted process has new ports.
         if (event.what === 'started' && this.#front.routed === name) void this.#front.reroute()
-        if (event.what === 'ended') this.#front.onSlotFree()
+        if (this.#slots[name].isFree) this.#front.onSlotFree()
         this.#server.emit(event)
         this.#selector?.reconcile()
       }

@@ -15,6 +15,7 @@ import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { Deployer } from '../../../lib/host/deploy/deployer.ts'
 import type { ReleaseFacts } from '../../../lib/host/deploy/install/file-executor.ts'
+import type { TreeSource } from '../../../lib/host/deploy/repair/tree-repair.ts'
 import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
 import { runners } from '../../../lib/host/deploy/runners/registry.ts'
 import type { RunnerSet } from '../../../lib/host/deploy/runner/runner-set.ts'
@@ -73,6 +74,8 @@ export interface DaemonOptions {
   readonly runners?: RunnerSet
   readonly user?: AppUser | null
   readonly crashAfter?: string
+  /** Without it, changed files are not repaired. */
+  readonly source?: TreeSource
   readonly onLost?: () => void
   /** Receives the deployer's log. */
   readonly log?: Log
@@ -122,6 +125,7 @@ export class TestDaemon {
       release: (name) => facts.get(name) ?? null,
       user: options.user ?? null,
       crashAfter: options.crashAfter,
+      ...(options.source && { source: options.source }),
       onLost: options.onLost ?? (() => undefined)
     })
     await deployer.ready()
