@@ -282,3 +282,25 @@ test('slot cgroups are created only under a delegated cgroup', async (t) => {
   t.absent(await cgroup.removeCgroup(slot), 'not while something is in it')
   t.is(await cgroup.prepareCgroup(join(root, 'nowhere')), null)
 })
+
+const ambient = (names: string) => [`--inh-caps=${names}`, `--ambient-caps=${names}`]
+
+test("the app's user gets the capabilities that the operator grants, and no others", async (t) => {
+  if (!isRoot) return skipTest(t, 'needs root')
+  const folder = new URL('../../../../lib/host/sandbox/privileges/', import.meta.url).href
+  const script = `
+    import { withCapabilities } from '${folder}capabilities.js'
+    import { outputAs } from '${folder}home-access.js'
+    const user = await withCapabilities(${JSON.stringify(app)}, process.argv.slice(1))
+    console.log(await outputAs(user, ['sh', '-c', 'id -u; grep CapEff /proc/self/status']))`
+  const held = async (unit: readonly string[], ...configured: string[]): Promise<string> => {
+    const node = [process.execPath, '--input-type=module', '-e', script, ...configured]
+    const { stdout } = await promisify(execFile)('setpriv', [...unit, ...node])
+    return stdout.trim().replace(/\s+CapEff:\s+0*(?=.)/, ' ')
+  }
+  t.is(await held([]), '4711 0')
+  t.is(await held([], 'CAP_NET_BIND_SERVICE', 'CAP_KILL'), '4711 420')
+  t.is(await held(ambient('+chown'), 'CAP_KILL'), '4711 21')
+  t.is(await held(ambient('+chown,+setuid')), '4711 0', "the node's own are not passed on")
+  await t.exception(held(['--bounding-set=-kill'], 'CAP_KILL'), /the node lacks CAP_KILL/)
+})
