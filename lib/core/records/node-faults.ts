@@ -3,11 +3,14 @@ import type { FindingKind } from './status-reason.ts'
 
 /** An optional part that does not work. The node runs without it, and keeps trying it. */
 export type PartFault = {
-  /** `tcp`, `udp`, `cache` or `mirror`, or `probe` if another instance answers the app's probe. */
+  /**
+   * `tcp`, `udp`, `cache` or `mirror`, `probe` if another instance answers the app's probe, or a limit
+   * that the app does not get: `nofile`, `memory` or `pids`.
+   */
   readonly part: string
-  /** The port, or the mirror's position in the configuration from 1; else 0. */
+  /** The port, the mirror's position in the configuration from 1, or the limit; else 0. */
   readonly number: number
-  /** An error code or errno name. */
+  /** An error code or errno name, or the lower limit that the app gets. */
   readonly code: string
   /** For `probe`, the name of the `listen` entry. Not sent. */
   readonly listener?: string

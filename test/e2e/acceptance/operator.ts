@@ -75,7 +75,10 @@ async function follow({ operator, joinString }: Story, section: string): Promise
     if (command.startsWith('ota-node run ')) {
       const typed = operator.start(command)
       const details = typed.output
-      await waitFor('the program', () => details().includes('on trial'), { ...patience, details })
+      const isDownload = command.endsWith('--level stage')
+      const awaited = isDownload ? 'ready, waiting' : 'on trial'
+      await waitFor('the release', () => details().includes(awaited), { ...patience, details })
+      if (isDownload) await operator.stop()
       continue
     }
     output = await operator.run(command)

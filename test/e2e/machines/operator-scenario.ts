@@ -38,12 +38,11 @@ class Operator {
   }
 
   /** Types a section's commands and checks their output. Its settings go to the operator's file. */
-  async follow(section: string, { before = null as string | null } = {}): Promise<string> {
+  async follow(section: string): Promise<string> {
     const parts = readExamples(join(repoRoot, 'docs', `run-a-node.md#${section}`))
     assert.ok(parts.length > 0, `"${section}" has no examples`)
     let output = ''
     for (const part of parts) {
-      if (part.tag === 'block' && part.language === before) break
       if (part.tag === 'block') this.configure(part.text)
       if (part.tag !== 'shown') continue
       const { JOIN, BACKUP } = this.words
@@ -51,6 +50,7 @@ class Operator {
       // The page says in words to run these as root, and to wait for the program's exit.
       output = await this.type(command.startsWith('ota-node ') ? `sudo ${command}` : command)
       assert.ok(matchesOutput(output, asExcerpt(part.expected)), `${command}\n${output}`)
+      if (command.includes('--level stage')) await this.#untilDownloaded()
       if (/^(?:litecoin-cli stop|ota-node quit)$/.test(command)) await this.untilExited()
     }
     return output
@@ -58,6 +58,14 @@ class Operator {
 
   configure(toml: string): void {
     appendFileSync(join(this.#machine.root, ownSettings), `${toml}\n`)
+  }
+
+  async #untilDownloaded(): Promise<void> {
+    await this.#machine.untilStatus(
+      'ota-node status',
+      'the download',
+      ({ state }) => state === 'waiting'
+    )
   }
 
   async untilExited(): Promise<void> {
@@ -141,7 +149,6 @@ async function takeOver(operator: Operator): Promise<string> {
   await operator.type(`mkdir .litecoin; printf '${chainSettings}' > .litecoin/litecoin.conf
     litecoind -daemon ${ownFlags}; litecoin-cli -rpcwait generatetodescriptor 150 'raw(51)'`)
   const tip = await operator.type('litecoin-cli getbestblockhash')
-  await operator.follow('Take over a running node', { before: 'toml' })
   await operator.follow('Take over as a service')
   assert.equal(await operator.tip(), tip)
   assert.match(await operator.type('ss -Hltn'), /:29444 /)

@@ -44,13 +44,14 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'config-not-in-force': ({ message }) => `the configuration was not applied: ${message}`,
   'tree-damaged': ({ release }) => `${shortId(release)} has damaged files; repairing them`,
   'tree-repaired': ({ release }) =>
-    `${shortId(release)} was repaired; replaced files are in damaged/`,
+    `${shortId(release)} was repaired; replaced files are in rescued/ or damaged/`,
   'tree-not-repaired': ({ release, message }) =>
     `${shortId(release)} is not repaired yet: ${message}`,
   'file-repaired': ({ path, text }) => `${path} was damaged: ${text}`,
   'membership-renewed': ({ text }) => `${text}`,
   'owner-not-changed': ({ message }) => `${message}`,
-  'files-rescued': ({ release, path }) => `files that ${shortId(release)} wrote are now in ${path}`,
+  'files-rescued': ({ release, path }) =>
+    `files that were added or changed in ${shortId(release)} are now in ${path}`,
   'files-adopted': ({ release, path }) => `${shortId(release)} now keeps ${path} in persist/`,
   'paths-not-linked': ({ message }) => `persistent paths are not ready: ${message}`,
   'release-command-queued': () => 'waiting for another node to run the release command first',
