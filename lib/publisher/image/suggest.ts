@@ -29,7 +29,7 @@ export function suggestForImage(
   const isHttp = ports.every((port) => httpPorts.has(port))
   const listen = ports.map((port, index) => ({
     name: index > 0 ? `port-${port}` : httpPorts.has(port) ? 'http' : 'main',
-    default: `${isWeb(port) ? '0.0.0.0' : '127.0.0.1'}:${port}`,
+    default: `127.0.0.1:${port}`,
     containerPort: port
   }))
   const hasCommand = config.entrypoint.length + config.cmd.length > 0
@@ -132,7 +132,7 @@ function isRails({ entrypoint, cmd }: ImageConfig): boolean {
 
 function notesOf(config: ImageConfig, ports: readonly number[]): readonly string[] {
   const argv = [...config.entrypoint, ...config.cmd]
-  const local = ports.filter((port) => !isWeb(port))
+  const [web, local] = [ports.filter(isWeb), ports.filter((port) => !isWeb(port))]
   const example = isRails(config) ? ', such as /rails/storage,' : ''
   return [
     argv.length === 0
@@ -140,6 +140,8 @@ function notesOf(config: ImageConfig, ports: readonly number[]): readonly string
       : `It runs ${JSON.stringify(argv)} as ${config.user || 'root'}. "start" and "image.user" change that.`,
     ports.length === 0 &&
       'It exposes no TCP port. If it has one, add "listen" with "containerPort", or nodes only check that it stays up.',
+    web.length > 0 &&
+      `Only the node itself can reach port ${web.join(', ')}. For a load balancer or direct access, change its address in "listen" to 0.0.0.0.`,
     local.length > 0 &&
       `Only the node itself can reach port ${local.join(', ')}. Require a password before you change that to 0.0.0.0.`,
     config.volumes.length === 0 &&

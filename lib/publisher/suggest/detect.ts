@@ -63,8 +63,7 @@ export async function detectApp(
   const found = declared ?? procfile ?? (await guessEntry(folder))
   if (found === null) return await detectProgram(folder, copied)
   const guess = declared ?? (await withPythonProject(folder, await withNodeProject(folder, found)))
-  const expectsFrontProxy = (declared ?? procfile) !== null
-  return await withLocalProgram(folder, { expectsFrontProxy, ...guess })
+  return await withLocalProgram(folder, guess)
 }
 
 /** The script that `package.json` starts, or one with a usual name. */
@@ -81,7 +80,7 @@ async function guessEntry(folder: AppFolder): Promise<Guess | null> {
   for (const [marker, server] of builtServers) {
     if (!(await folder.isFile(marker)) || !(await folder.isFile(server))) continue
     const env = { HOST: '127.0.0.1' }
-    return guessOf(['node', server], { port: webPort, env, expectsFrontProxy: true })
+    return guessOf(['node', server], { port: webPort, env })
   }
   const names = await folder.list()
   const servers = names.length === 1 ? names : names.filter((one) => /[_-]server\.\w+$/.test(one))

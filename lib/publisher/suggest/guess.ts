@@ -20,8 +20,6 @@ export interface Guess {
   /** Folders of front-end files, by URL path. */
   readonly assets?: Readonly<Record<string, string>>
   readonly port: Port
-  /** The app was written to run behind a web server or a platform's router, which provides HTTPS. */
-  readonly expectsFrontProxy?: boolean
   /** A request that the app answers with 200. */
   readonly health?: { readonly path: string; readonly headers?: Readonly<Record<string, string>> }
   readonly data: Data

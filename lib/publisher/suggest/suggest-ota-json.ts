@@ -95,7 +95,7 @@ function fullForm(name: string, guess: Guess): object {
     name,
     ...commandFields(guess),
     ...(address !== null && { listen: [{ name: 'http', default: address }] }),
-    ...(isBehindProxy(guess) && { health: { probe: probeOf(guess) } }),
+    ...(isWebApp(guess) && { health: { probe: probeOf(guess) } }),
     ...(port.tag === 'proxied' && {
       handover: { class: handoverClass(guess), proxy: port.isHttp ? 'hold' : 'bytes' }
     }),
@@ -127,12 +127,8 @@ function folderFields({ assets, persist, writable }: Guess): object {
   return { ...(assets && { assets }), ...(persist && { persist }), ...(writable && { writable }) }
 }
 
-function addressOf(guess: Guess): string | null {
-  const { port } = guess
-  if (!('number' in port)) return null
-  // Behind the byte proxy, the app would take remote clients for local ones.
-  const isLocal = isBehindProxy(guess) || (port.tag === 'proxied' && !port.isHttp)
-  return `${isLocal ? '127.0.0.1' : '0.0.0.0'}:${port.number ?? defaultPort}`
+function addressOf({ port }: Guess): string | null {
+  return 'number' in port ? `127.0.0.1:${port.number ?? defaultPort}` : null
 }
 
 /** Two versions must not write to one folder at the same time. */
@@ -142,10 +138,6 @@ function handoverClass({ data }: Guess): 'exclusive' | 'overlap' {
 
 function isWebApp({ port }: Guess): boolean {
   return port.tag === 'proxied' && port.isHttp
-}
-
-function isBehindProxy(guess: Guess): boolean {
-  return guess.expectsFrontProxy === true && isWebApp(guess)
 }
 
 function probeOf({ health }: Guess): object {
@@ -161,11 +153,9 @@ function notesOf(guess: Guess): readonly string[] {
     'Only the node itself can reach this port. Require a password before you change that to 0.0.0.0, or choose the proxy "hold" if the app speaks plain HTTP.':
       port.tag === 'proxied' && !port.isHttp,
     [`Only the node itself can reach ${address}, so put a web server for HTTPS in front. For a load balancer or direct access, set the address in "listen" to ${address?.replace('127.0.0.1', '0.0.0.0')}.`]:
-      isBehindProxy(guess),
-    [`Other machines can reach ${address} directly, without HTTPS. If a web server on the same machine is in front, set the address in "listen" to ${address?.replace('0.0.0.0', '127.0.0.1')}, and forward to that.`]:
-      isWebApp(guess) && !isBehindProxy(guess),
+      isWebApp(guess),
     'The health check only connects to the port. If a path answers with 200, use the probe { "http": "http:/PATH" }.':
-      isBehindProxy(guess) && guess.health === undefined,
+      isWebApp(guess) && guess.health === undefined,
     'The proxy "hold" is for plain HTTP. For any other protocol, choose "bytes".':
       port.tag === 'proxied' &&
       port.isHttp &&

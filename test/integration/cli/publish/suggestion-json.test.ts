@@ -16,6 +16,6 @@ test('a suggestion is short for people, and has every field for scripts', async 
   t.ok((await team.run('a', ...release)).stdout.includes('"health": "/health"'))
   const { lines } = await team.run('a', ...release, '--json')
   const { listen, handover } = JSON.parse(String(lines[0]?.data['text'])) as Record<string, unknown>
-  t.alike(listen, [{ name: 'http', default: '0.0.0.0:8080' }])
-  t.alike(handover, { class: 'overlap', proxy: 'hold' })
+  t.alike(listen, [{ name: 'http', default: '127.0.0.1:8080' }])
+  t.alike(handover, { class: 'overlap', 'x-upswell-default': 'overlap', proxy: 'hold' })
 })

@@ -86,12 +86,12 @@ test('only the port is probed if a request might be refused', async (t) => {
   }
 })
 
-test('an app without a web line gets no probe of a port, and a script stays public', async (t) => {
+test('an app without a web line gets no probe of a port, and a script listens on loopback', async (t) => {
   const worker = await suggest(t, { ...rails('  get "up"'), Procfile: 'worker: sidekiq' })
   t.absent(worker.listen ?? worker.health?.probe.http)
   t.is(worker.env.RAILS_ENV, 'production')
   const script = await suggest(t, { 'server.js': 'a.listen(process.env.PORT)' })
-  t.is(script.listen[0].default, '0.0.0.0:8080')
+  t.is(script.listen[0].default, '127.0.0.1:8080')
 })
 
 test('production is selected, unless the Procfile chooses', async (t) => {

@@ -198,16 +198,24 @@ test('the port of a script is read from its source', async (t) => {
   ])
     t.is(await service(source), '3000 bytes overlap none', source)
   t.is(await service('a.listen(process.env.PORT || 6379)'), '6379 bytes overlap none')
+  for (const [source, port] of [
+    ["const PORT = process.env.PORT; a.listen(PORT, '127.0.0.1')", 8080],
+    ['a.listen(process.env.PORT, 511)', 8080],
+    ['a.listen(parseInt(process.env.PORT, 10) || 3000)', 3000],
+    ["a.listen(Number(process.env['PORT'] ?? '4000'), '127.0.0.1')", 4000],
+    ['const { PORT = 5000 } = process.env; a.listen(process.env.PORT)', 5000]
+  ] as const)
+    t.is(await service(source), `${port} hold overlap none`, source)
   t.is(await service('a.listen(3001)'), '3001 off exclusive none')
 })
 
-test('the notes name an address that is open to all, and an invalid pyproject.toml', async (t) => {
+test('the notes say who can reach the app, and an invalid pyproject.toml', async (t) => {
   const app = {
     'package.json': '{ "main": "a.js" }',
     'a.js': 'http.createServer().listen(process.env.PORT ?? 5000)'
   }
   const { notes } = await suggest(t, { ...app, 'pyproject.toml': '[project]\nname = ' })
-  t.ok(notes.includes('Other machines can reach 0.0.0.0:5000'), notes)
+  t.ok(notes.includes('Only the node itself can reach 127.0.0.1:5000'), notes)
   t.ok(notes.includes('pyproject.toml is invalid at line 2'), notes)
   const valid = await suggest(t, { ...app, 'pyproject.toml': '[project]\nname = "a"' })
   t.absent(valid.notes.includes('pyproject.toml'))
