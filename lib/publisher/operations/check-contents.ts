@@ -24,8 +24,8 @@ export type AllowedSecrets = true | readonly string[]
 
 /** What is about to be packed: a build, or a source. */
 export interface Contents {
-  /** As the user gave it. Git is asked only about a folder. */
-  readonly input: string
+  /** As the user gave it, or null for a commit. Git is asked only about a folder. */
+  readonly input: string | null
   readonly manifest: Manifest
   /** Null for a source. */
   readonly otaJson: OtaJson | null
@@ -55,11 +55,12 @@ export function refuseSecrets(contents: Contents, remedy: string): void {
   if (found.length === 0) return
   const names = found.map(({ path, kind }) => `${escapeText(path)} (${kind})`)
   const list = contents.otaJson?.image === undefined ? '.otaignore' : '.dockerignore'
+  const removal = contents.input === null ? 'remove them from the commit' : `list them in ${list}`
   throw new OtaError(
     'BAD_TREE',
     `refusing to publish likely secrets: ${listFirst(names, namedMax)}`,
     {
-      hint: `every node could read them: list them in ${list}, or ${remedy}`,
+      hint: `every node could read them: ${removal}, or ${remedy}`,
       facts: { secrets: found.length }
     }
   )
@@ -79,7 +80,9 @@ export async function refuseIgnored(
   contents: Contents
 ): Promise<void> {
   const { out } = operation
-  const ignored = await listIgnored(operation, earlier.publisher, contents)
+  const { input: folder } = contents
+  if (folder === null) return
+  const ignored = await listIgnored(operation, earlier.publisher, folder, contents)
   if (ignored.length === 0) return
   const before = await publishedPaths(operation, earlier, contents.artifact)
   const isKnown = (root: string): boolean =>
@@ -87,11 +90,11 @@ export async function refuseIgnored(
   const [known, added] = [ignored.filter(isKnown), ignored.filter((root) => !isKnown(root))]
   if (known.length > 0) {
     const text = `publishing what git ignores, as the last release did: ${namesOf(known)}`
-    out.warn(`${text}\n${ignoreLines(contents.input, known)}`)
+    out.warn(`${text}\n${ignoreLines(folder, known)}`)
   }
   if (added.length === 0) return
   throw new OtaError('BAD_TREE', `refusing to publish what git ignores: ${namesOf(added)}`, {
-    hint: ignoreLines(contents.input, added),
+    hint: ignoreLines(folder, added),
     facts: { ignored: added.length }
   })
 }
@@ -99,9 +102,10 @@ export async function refuseIgnored(
 async function listIgnored(
   { out }: Operation,
   { disk }: PublisherContext,
+  folder: string,
   contents: Contents
 ): Promise<readonly string[]> {
-  const { input: folder, manifest, otaJson, exclude } = contents
+  const { manifest, otaJson, exclude } = contents
   // With the slash, a link to a folder counts too.
   if (otaJson?.image !== undefined || (await disk.stat(`${folder}/`))?.type !== 'folder') return []
   const isIncluded = await readIncludes(disk, folder, exclude)

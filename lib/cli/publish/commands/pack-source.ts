@@ -31,6 +31,12 @@ import {
   renamedKeysSince
 } from '../../../host/builder/older-builders.ts'
 import { findSecrets } from '../../../publisher/pack/secrets.ts'
+import {
+  refuseIgnored,
+  refuseSecrets,
+  type Contents
+} from '../../../publisher/operations/check-contents.ts'
+import { allowedSecrets, allowSecretsHint } from '../input-trees.ts'
 import { noteExcluded, warnOfSecrets } from '../output/pack.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { artifactOf } from '../../../publisher/pack/pack.ts'
@@ -57,6 +63,7 @@ export async function packFromSource(context: CommandContext): Promise<CommandRe
     })
     const { tree, manifest } = opened.checkout
     const secrets = await findSecrets(publisher.disk, tree, manifest)
+    await checkSource(context, publisher, from, { manifest, secrets })
     await warnOfOlderBuilders(context, publisher, tree, manifest)
     if (!context.dryRun) await cacheSource(publisher, source, { bundle, tree })
     const built =
@@ -79,6 +86,19 @@ export async function packFromSource(context: CommandContext): Promise<CommandRe
     warnOfSecrets(out, secrets)
     return { data }
   })
+}
+
+async function checkSource(
+  context: CommandContext,
+  publisher: PublisherContext,
+  from: GitBundleSource,
+  found: Pick<Contents, 'manifest' | 'secrets'>
+): Promise<void> {
+  const input = from.tag === 'git' ? null : from.folder
+  const asked = { exclude: context.flags.list('exclude'), allowed: allowedSecrets(context) }
+  const contents = { ...found, ...asked, input, otaJson: null, artifact: null }
+  refuseSecrets(contents, allowSecretsHint)
+  await refuseIgnored(context, { publisher }, contents)
 }
 
 async function excludedFrom(
