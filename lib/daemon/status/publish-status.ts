@@ -28,6 +28,7 @@ import { sealToSigners } from '../../core/trust/private/signer-box.ts'
 import type { Node } from '../node/node.ts'
 import type { ProcessCoordinator } from '../processes/process-coordinator.ts'
 import type { DaemonContext } from '../context/context.ts'
+import { followAbortedAssets } from './aborted-assets.ts'
 import { checkFailures } from './broken-checks.ts'
 import type { ShownFailure } from './failure-details.ts'
 import { countNodesAhead, findOtherCommands, withCommandPhase } from './first-install-order.ts'
@@ -106,11 +107,13 @@ export function publishStatus(
     }
   }
   connectReleaseCommand(context, gossip, command)
+  const aborted = followAbortedAssets(context, gossip, deployer.folders.assets, () => node.runs())
   const systemMs = (): number => context.clock.systemMs()
   if (config.policy.status !== 'off') gossip.names.report({ pair: identity.pair, read, systemMs })
   const unsubscribe = node.onEvent(() => gossip.status.refresh())
   return {
     close() {
+      aborted.close()
       responsibility.close()
       unsubscribe()
     }

@@ -39,6 +39,7 @@ export class AssetStore {
   readonly #folder: string
   readonly #queue = new SerialQueue()
   #index: readonly ReleaseAssets[] | null = null
+  #withdrawn: readonly string[] = []
   #fault: string | null = null
   #cancelTimer: () => void = noop
   #isClosed = false
@@ -73,6 +74,13 @@ export class AssetStore {
     })
   }
 
+  /** Serves the files of these releases no longer, even if they are installed. */
+  async withdraw(releases: readonly string[]): Promise<void> {
+    if (releases.join() === this.#withdrawn.join()) return
+    this.#withdrawn = releases
+    await this.sync()
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#queue.idle()
@@ -99,7 +107,8 @@ export class AssetStore {
     const nowMs = this.#deps.clock.wallMs()
     const installed = await this.#deps.trees.list()
     const index = new Map<string, ReleaseAssets>()
-    for (const entry of before) {
+    for (const known of before) {
+      const entry = this.#withdrawn.includes(known.release) ? { ...known, files: null } : known
       const removedMs = installed.includes(entry.release) ? null : (entry.removedMs ?? nowMs)
       if (removedMs === null || (!isEmpty(entry) && Math.abs(nowMs - removedMs) < retentionMs))
         index.set(entry.release, { ...entry, removedMs })
@@ -110,7 +119,8 @@ export class AssetStore {
     const named = await Promise.all(installed.map(async (name) => await this.#foldersOf(name)))
     for (const [at, release] of installed.entries()) {
       // So the release that introduces `assets`, and a rollback past it, are covered too.
-      const folders = named[at] ?? named.find((other) => other !== null) ?? null
+      const usual = named[at] ?? named.find((other) => other !== null) ?? null
+      const folders = this.#withdrawn.includes(release) ? null : usual
       const known = index.get(release)
       if (known !== undefined && (known.files !== null || folders === null)) continue
       const entry = await this.#add(release, folders)

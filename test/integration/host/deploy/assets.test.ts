@@ -86,6 +86,20 @@ test('the assets of both releases are served before, during and after an upgrade
   t.is(readdirSync(folder).length, 5, 'the index and the files of two releases remain')
 })
 
+test('the assets of a withdrawn release are not served, whether it is installed or not', async (t) => {
+  const { trees, get, run, store } = await openNode(t)
+  const paths = ['/assets/two.js', '/assets/three.js']
+  await trees.stage(a, build('one'), named)
+  await trees.stage(b, build('two'), named)
+  await trees.keepOnly(a)
+  await trees.stage(c, build('three'), named)
+  run(a)
+  await store.withdraw([c])
+  t.alike(await get(...paths), ['script two', 'page'])
+  await store.withdraw([b])
+  t.alike(await get(...paths), ['page', 'script three'])
+})
+
 test('the release that introduces assets is covered, and they stay across a restart', async (t) => {
   const { trees, get, run, folder, openStore } = await openNode(t)
   await trees.stage(a, build('one'), service)
