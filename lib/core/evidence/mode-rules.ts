@@ -39,7 +39,7 @@ export interface PlanRules {
   readonly growsWithSuccesses: boolean
   /** Turns are spread over seconds, and a queue skips a node after seconds. */
   readonly hasBriefTurns: boolean
-  /** Followers upgrade over a period that depends on their number and on the plan. */
+  /** Followers take the plan's `followerSpread` and up to half an hour, instead of a few minutes. */
   readonly spreadsFollowers: boolean
   /** A sync with any one peer confirms a turn, so that a dead peer causes no delay. */
   readonly anyPeerConfirmsTurn: boolean

@@ -3,7 +3,11 @@ import { pluralize } from '../../core/base/format-text.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
 import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
 import { describeReason } from '../../core/records/describe-reason.ts'
-import { countSpreadMs, followersDurationMs } from '../../core/rollout/plan/follower-spread.ts'
+import {
+  countSpreadMs,
+  followersDurationMs,
+  isUrgent
+} from '../../core/rollout/plan/follower-spread.ts'
 import type { ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 import type { FollowerSummary, NodeList, NodeRow } from './types.ts'
 
@@ -34,7 +38,7 @@ export function followerScale({ nodes, sample, total }: NodeList): number {
 export function summarizeFollowers(
   list: NodeList,
   current: { readonly channel: string; readonly release: string; readonly label: string },
-  completed: Pick<ReleaseFacts, 'rollout' | 'isRollback'> | null = null
+  completed: Pick<ReleaseFacts, 'rollout' | 'isRollback' | 'widenedMs'> | null = null
 ): FollowerSummary | null {
   const rows = list.nodes.filter(
     ({ follower, channel }) => follower === true && channel === current.channel
@@ -67,12 +71,18 @@ export function summarizeFollowers(
 
 /** Explains why followers still lack a release that has completed. */
 function describeSpread(
-  { rollout: { policy, rules }, isRollback }: Pick<ReleaseFacts, 'rollout' | 'isRollback'>,
+  {
+    rollout: { policy, rules },
+    isRollback,
+    widenedMs
+  }: Pick<ReleaseFacts, 'rollout' | 'isRollback' | 'widenedMs'>,
   total: number
 ): string {
-  if (!rules.spreadsFollowers || isRollback) return ''
-  if (followerSpreadOf(policy) + countSpreadMs(total, policy) === 0) return ''
-  return `; they upgrade within ${formatDuration(followersDurationMs(policy, total))} after the members`
+  const urgency = { isRollback }
+  const plannedMs = isUrgent(policy, urgency) ? 0 : followerSpreadOf(policy)
+  const isHurried = widenedMs > -Infinity && (isRollback || !rules.spreadsFollowers)
+  if (isHurried || plannedMs + countSpreadMs(total, policy, urgency) === 0) return ''
+  return `; they upgrade within ${formatDuration(followersDurationMs(policy, total, urgency))} after the members`
 }
 
 function describeVersions({

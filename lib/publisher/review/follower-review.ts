@@ -1,13 +1,13 @@
 /** Says what a release means for the followers, who are in no other figure of its review. */
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
-import { planRules } from '../../core/evidence/modes.ts'
 import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import {
   countSpreadMs,
   fewFollowersMax,
-  followersDurationMs
+  followersDurationMs,
+  isUrgent
 } from '../../core/rollout/plan/follower-spread.ts'
 import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { Release } from '../../core/records/authority/release.ts'
@@ -71,9 +71,7 @@ export function reviewFollowers(facts: FollowerFacts): FollowerReview {
   if (isFirst || (total === 0 && !isPlanned)) return { ...untimed, warnings }
   const durationMs = followersDurationMs(policy, total, { isRollback })
   const isSpread =
-    planRules(policy).spreadsFollowers &&
-    !isRollback &&
-    (isPlanned || countSpreadMs(total, policy) > 0)
+    (isPlanned && !isUrgent(policy, facts)) || countSpreadMs(total, policy, facts) > 0
   const who = total === 0 ? 'none known here; any' : `${total} known, which`
   const text = `${who} ${total === 1 ? 'upgrades' : 'upgrade'} within ${formatDuration(durationMs)} after the members`
   if (!isSpread && total > fewFollowersMax)

@@ -56,7 +56,7 @@ export const ruleTests: Readonly<Record<keyof Rules, readonly [file: string, tit
   ],
   spreadsFollowers: [
     'unit/core/rollout/follower-spread',
-    'few followers, a hotfix and a rollback are as quick as without a spread'
+    'few followers are not spread, and a hotfix or a rollback takes five minutes at most'
   ],
   anyPeerConfirmsTurn: [
     'unit/core/rollout/mode-rules',

@@ -14,7 +14,7 @@ import { followerSpreadOf } from '../../records/authority/follower-extension.ts'
 import { completionDateMs } from '../outcome/completion-date.ts'
 import { isHalted } from '../outcome/outcome.ts'
 import { runsNewerRelease } from '../outcome/release-queue.ts'
-import { countSpreadMs } from '../plan/follower-spread.ts'
+import { countSpreadMs, isUrgent } from '../plan/follower-spread.ts'
 import {
   findSuspension,
   isManual,
@@ -73,7 +73,7 @@ export function spreadTurn(state: DecisionState, facts: ReleaseFacts, query: Tur
   if (delay === null)
     return plannedMs === null || hasHeardPeers(context, plannedMs) ? place : asking(place)
   if (delay.stoppedMs !== null) return waiting(place, 'this one has yet to be given its time')
-  const periodMs = countSpreadMs(delay.followers, facts.rollout.policy)
+  const periodMs = countSpreadMs(delay.followers, facts.rollout.policy, facts)
   const atMs =
     delay.startMs + followerDelayMs('count', facts.id, context.input.self.nodeKey, periodMs)
   if (!wakeup.reached(atMs)) return waiting(place, `this one begins at ${utcMinute(atMs)}`)
@@ -99,12 +99,15 @@ export function pruneFollowerDelays(
   }
 }
 
-/** An operator who applies a release by hand has chosen its time. */
-function isSpread({ input: { pool, self }, facts }: RolloutContext): boolean {
+/**
+ * An operator who applies a release by hand has chosen its time, and so has a signer who widens it to
+ * all. A follower whose app fails loses nothing by taking an urgent release at once.
+ */
+function isSpread({ input: { pool, self, node }, facts }: RolloutContext): boolean {
+  const isHurried = facts.widenedMs > -Infinity || node.health?.isBad === true
   return (
     !self.member &&
-    facts.rollout.rules.spreadsFollowers &&
-    !facts.isRollback &&
+    !(isHurried && (facts.isRollback || !facts.rollout.rules.spreadsFollowers)) &&
     pool.memberOf(self.nodeKey) === null &&
     !includesId(facts.id, self.applied) &&
     !includesId(facts.id, self.appliedNow)
@@ -119,7 +122,7 @@ function plannedTurnMs(context: RolloutContext, run: Run | null): number | null 
   const { input, facts } = context
   const spreadMs = followerSpreadOf(facts.rollout.policy)
   const { running } = input.node
-  if (spreadMs === 0) return null
+  if (spreadMs === 0 || isUrgent(facts.rollout.policy, facts)) return null
   const own = running && { hex: toHex(input.self.nodeKey), running: toHex(running) }
   if (own !== null && findBrokenNodes(input, facts)(own)) return null
   const isCompleted = run === null || run.phase === 'completed'
@@ -148,7 +151,7 @@ function updateDelay(
   if (self.shortLived === true) return null
   const stored = memory.followerDelays?.[facts.hex]
   const [known, counted] = [stored?.followers ?? 0, network.countFollowers?.(self.channel) ?? 0]
-  const periodMs = (count: number): number => countSpreadMs(count, facts.rollout.policy)
+  const periodMs = (count: number): number => countSpreadMs(count, facts.rollout.policy, facts)
   const followers = periodMs(counted) > periodMs(known) ? counted : known
   if (periodMs(followers) === 0) return null
   const { startMs, stoppedMs } = stored ?? { startMs: nowMs, stoppedMs: nowMs }

@@ -14,28 +14,40 @@ export const fewFollowersMax = 20
  * forge followers, so this is also the longest that their number can delay an upgrade.
  */
 const countSpreadMaxMs = 30 * MINUTE
+/** A rollback or a hotfix must arrive soon, and still not stop every follower at once. */
+const urgentSpreadMaxMs = 5 * MINUTE
+
+interface Urgency {
+  readonly isRollback?: boolean
+}
+
+/** Whether followers skip the plan's `followerSpread`, and spread over a few minutes at most. */
+export function isUrgent(policy: Policy, { isRollback = false }: Urgency): boolean {
+  return isRollback || !planRules(policy).spreadsFollowers
+}
 
 /**
  * The period over which this many followers begin, once nothing else holds them back. It fits into
  * half of a plan's window. A plan without jitter wants no random delay, unless it gives out places.
  */
-export function countSpreadMs(followers: number, policy: Policy): number {
+export function countSpreadMs(followers: number, policy: Policy, urgency: Urgency = {}): number {
   const isUndelayed = policy.plan.jitter === 0 && planRules(policy).turnBy !== 'place'
   if (followers <= fewFollowersMax || isUndelayed) return 0
   const windowsMs = policy.time.windows.map(({ lengthMs }) => Math.floor(lengthMs / 2))
-  return Math.min(followers * MINUTE, countSpreadMaxMs, ...windowsMs)
+  const maxMs = isUrgent(policy, urgency) ? urgentSpreadMaxMs : countSpreadMaxMs
+  return Math.min(followers * MINUTE, maxMs, ...windowsMs)
 }
 
 /** The time from the completion of a rollout until the last of this many followers begins. */
 export function followersDurationMs(
   policy: Policy,
   followers: number,
-  { isRollback = false } = {}
+  urgency: Urgency = {}
 ): number {
   const { plan, gate } = policy
-  const { hasBriefTurns, hasStages, spreadsFollowers } = planRules(policy)
+  const { hasBriefTurns, hasStages } = planRules(policy)
   const bakeMs = hasStages ? plan.stages.at(-1)?.bakeMs : gate.checkpointsMs[checkpoint.success]
   const jitterMs = hasBriefTurns ? immediateTimes.spreadMs : ((bakeMs ?? 0) * plan.jitter) / 1_000
-  if (!spreadsFollowers || isRollback) return jitterMs
-  return Math.max(jitterMs, followerSpreadOf(policy)) + countSpreadMs(followers, policy)
+  const plannedMs = isUrgent(policy, urgency) ? 0 : followerSpreadOf(policy)
+  return Math.max(jitterMs, plannedMs) + countSpreadMs(followers, policy, urgency)
 }

@@ -40,6 +40,8 @@ export class FollowedFleet {
   readonly first: Bytes
   /** The number of followers that each one believes in. */
   count: number
+  /** Whether the app of every follower fails. */
+  isFailing = false
   #seq = 1
 
   constructor(followers: number, seed = 0) {
@@ -114,12 +116,13 @@ export class FollowedFleet {
   #step(follower: SimulatedFollower, nowMs: number): void {
     const base = this.members.inputOf(this.members.nodes[0]!)
     const { key, running, previous, staged, memory, heardMs, applied } = follower
+    const health = this.isFailing ? { isBad: true, isHostFault: false, loopedMs: null } : null
     const decision = decide({
       ...base,
       nowMs,
       memory,
       self: { ...base.self, nodeKey: key, member: false, applied, absentFor: 0 },
-      node: { running, previous, staged, quarantine: [], busy: null, upgrade: null },
+      node: { running, previous, staged, quarantine: [], busy: null, upgrade: null, health },
       network: {
         ...base.network,
         changedMs: follower.bootMs,

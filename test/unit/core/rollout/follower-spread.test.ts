@@ -49,12 +49,16 @@ const late = (fleet: FollowedFleet) => {
 
 const fix = (fleet: FollowedFleet) => fleet.complete(planWith('3d'), { fixes: fleet.first })
 
-test('few followers, a hotfix and a rollback are as quick as without a spread', (t) => {
+test('few followers are not spread, and a hotfix or a rollback takes five minutes at most', (t) => {
   t.alike(startTimes(20, ordinary), startTimes(0, ordinary))
   t.ok(allWithin(startTimes(20, ordinary), 0, 2 * SECOND))
   t.ok(allWithin(startTimes(21, ordinary), 10 * MINUTE, 22 * MINUTE), 'one more is spread')
-  t.ok(allWithin(startTimes(10_000, hotfix), 0, 11 * SECOND), 'a hotfix')
-  t.ok(allWithin(startTimes(10_000, rollback), 0, 2 * SECOND), 'a rollback with an ordinary plan')
+  for (const urgent of [hotfix, rollback]) {
+    t.ok(allWithin(startTimes(20, urgent), 0, 11 * SECOND))
+    t.ok(allWithin(startTimes(10_000, urgent), 3 * MINUTE, 5 * MINUTE + 11 * SECOND))
+    const failing = (fleet: FollowedFleet) => urgent(Object.assign(fleet, { isFailing: true }))
+    t.ok(allWithin(startTimes(10_000, failing), 0, 11 * SECOND), 'a failing app does not wait')
+  }
 })
 
 test('a forged count delays followers by half an hour at most', (t) => {

@@ -20,7 +20,7 @@ test('the review says when followers upgrade', (t) => {
   t.is(review(3, { isFirst: true }).text, null)
   t.is(review(3).text, '3 known, which upgrade within 3.8 min after the members')
   t.is(review(10_000).text, '10000 known, which upgrade within 33.8 min after the members')
-  t.is(review(10_000, { isRollback: true }).durationMs, review(3).durationMs)
+  t.is(review(10_000, { isRollback: true }).durationMs, review(3).durationMs! + 300_000)
   t.ok(review(0, { policy: stretched }).text?.includes('within 3 d'))
   t.alike(review(10_000, { policy: stretched }).warnings, [])
   t.alike(reviewPlan(stretched, null).custom, [
@@ -34,7 +34,12 @@ test('the review warns of followers that a setting does not cover', (t) => {
     [0, { hasStopLimit: true }, null],
     [0, { hasStopLimit: true, count: null }, null],
     [0, { policy: stretched, count: null }, /followerSpread has no effect/],
-    [500, { policy: asHotfix(stretched) }, /500 followers restart at nearly the same time/],
+    [500, { policy: asHotfix(stretched) }, null],
+    [
+      500,
+      { policy: readPolicyFile({ plan: 'fast', jitter: 0 }, { nodes: 3 }).policy },
+      /500 followers restart at nearly the same time/
+    ],
     [20, { policy: asHotfix(plan()) }, null]
   ]
   for (const [total, facts, expected] of cases) {
