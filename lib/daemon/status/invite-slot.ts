@@ -6,7 +6,6 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { verifyMembership } from '../../core/trust/membership.ts'
 import { exposedInvites } from '../../core/trust/private/exposed-invites.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
-import { readIsSlotRevoked } from '../../core/records/released-sentences.ts'
 
 /** The invite slot named in this node's certificate. */
 export interface SlotView {
@@ -16,7 +15,7 @@ export interface SlotView {
   /** `waiting`: not yet known. `refused`: revoked, or signed by a retired enrol key. */
   readonly state: 'held' | 'doubled' | 'refused' | 'waiting'
   readonly reason: string
-  /** Whether a refusal is about this slot alone. Older daemons omit it. */
+  /** Whether a refusal is about this slot alone. */
   readonly isRevoked?: boolean
   /** Files on this machine with an invite that can claim another slot. */
   readonly inviteFiles?: readonly string[]
@@ -51,9 +50,9 @@ export function inviteSlotStatus(
 }
 
 /** Whether the slot is another node's or revoked, so that another slot of the invite would do. */
-export function isSlotTaken({ state, slot, reason, isRevoked }: SlotView): boolean {
+export function isSlotTaken({ state, isRevoked }: SlotView): boolean {
   if (state !== 'refused') return state === 'doubled'
-  return isRevoked ?? readIsSlotRevoked(slot, reason)
+  return isRevoked === true
 }
 
 type PoolMethods = 'memberOf' | 'doubledSlots'

@@ -9,7 +9,6 @@ import type { ProcessRow } from '../../../daemon/processes/process-status.ts'
 import { describeInstances } from '../../shared/process-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import type { ParamsChange } from '../../../daemon/status/app-params.ts'
-import { readInconclusiveShadow } from '../../../core/records/released-sentences.ts'
 
 /** A row without a name continues the one before it. */
 export type Row = readonly [name: string, text: string]
@@ -74,14 +73,6 @@ function unfollowedText(hook: NonNullable<DeploymentView['unfollowedHook']>): st
   const ran = `hooks.before ran at ${formatTime(atMs)} for ${upgradeNames[outcome]} to ${release.slice(0, 8)}`
   if (failure !== null) return `${ran}, and hooks.finally ${escapeText(failure)}; it runs again`
   return `${ran}, and no hook followed; if its work must be undone, set hooks.finally`
-}
-
-/** A skipped and an inconclusive shadow run have the same verdict. Null unless it was inconclusive. */
-export function inconclusiveReport({
-  shadow = [],
-  inconclusiveShadow = readInconclusiveShadow(shadow)
-}: Partial<Pick<DeploymentView, 'shadow' | 'inconclusiveShadow'>>): readonly string[] | null {
-  return inconclusiveShadow
 }
 
 const processStates: Readonly<Record<ProcessRow['state'], string>> = {

@@ -6,10 +6,7 @@
 import { remedy, type Remedy } from '../../../core/problems/remedy.ts'
 import type { Outlook, Problem } from '../../../core/problems/types.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
-import {
-  readReleasedRemedy,
-  replaceSignersAdvice
-} from '../../../core/records/released-sentences.ts'
+import { replaceSignersAdvice } from '../../../core/records/released-sentences.ts'
 
 const explain = remedy('to see the details', { kind: 'node-why' })
 const rollBack = remedy('to return this node to the previous version', { kind: 'node-rollback' })
@@ -37,7 +34,7 @@ function withOwnCommands(outlook: Outlook): Outlook {
 function withOwnRemedies(problem: Problem, { running, previous, wayBack }: NodeStatus): Problem {
   const canRollBack =
     previous !== null && wayBack !== 'none' && problem.release === running?.release
-  const all = problem.remedies.map((one) => ({ ...readReleasedRemedy(one.command), ...one }))
+  const all = problem.remedies
   const own = all.filter(({ audience }) => audience === 'operator')
   // If other members are merely off, a rollback would stop one more of them for nothing.
   const awaitsMembers = problem.kind === 'canary' && problem.severity === 'warning'

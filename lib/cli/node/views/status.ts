@@ -24,12 +24,11 @@ import { stateName, successText } from '../../shared/success-text.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'
 import { formatDownloadProgress } from './download-progress.ts'
 import { describeAlarm } from './alarms.ts'
-import { deploymentRows, inconclusiveReport, namedRows, type Row } from './deployment.ts'
+import { deploymentRows, namedRows, type Row } from './deployment.ts'
 import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 import { describeApprovalNeed } from '../../../core/rollout/eligibility/version-step.ts'
 import { describeVariables } from '../../../core/problems/fault-text.ts'
 import { describeTrial } from '../../../core/problems/variable-changes.ts'
-import { readReleasedFailure } from '../../../core/records/released-sentences.ts'
 import type { Failure } from '../../../host/deploy/diagnostics/failure-store.ts'
 
 /** Formats the output of `ota-node status --long`, one fact per line. */
@@ -58,7 +57,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   }
   if (view.rehearsal !== null) {
     const { shadow, phoneHome } = view.rehearsal
-    const inconclusive = view.machine !== undefined && inconclusiveReport(view.machine) !== null
+    const inconclusive = Boolean(view.machine?.inconclusiveShadow)
     const outcome = shadow !== 'unavailable' ? shadow : inconclusive ? 'inconclusive' : 'skipped'
     rows.push(['rehearsal', `shadow ${outcome}, egress ${phoneHome}`])
   }
@@ -136,10 +135,7 @@ function approvalText(need: NonNullable<StatusView['awaitsApproval']>, view: Nod
 }
 
 /** A start that was late is no longer a failure once that release is healthy. */
-function isOvercome(
-  { running, app }: StatusView,
-  { release, message, kind = readReleasedFailure(message) }: Failure
-): boolean {
+function isOvercome({ running, app }: StatusView, { release, kind }: Failure): boolean {
   const isHealthy = release === running?.release && app?.health === 'well'
   return isHealthy && kind === 'start-timeout'
 }

@@ -21,7 +21,7 @@ import { formatShare } from '../../../core/base/quantities.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import type { ReleaseDetails } from '../../../daemon/status/release-details.ts'
 import { withoutSignersAdvice } from './operator-hints.ts'
-import { formatParamChanges, inconclusiveReport } from './deployment.ts'
+import { formatParamChanges } from './deployment.ts'
 
 /** The response to `GET /why` on the control socket. */
 export interface NodeWhy extends WhyView {
@@ -83,7 +83,7 @@ function whyLines(view: NodeWhy, { long }: { readonly long: boolean }): readonly
 /** An app that cannot reach its database from the shadow run prints errors that mean nothing. */
 function shadowLines(view: NodeWhy, isLong: boolean): readonly string[] {
   const { shadow: lines = [] } = view
-  const report = inconclusiveReport(view)
+  const report = view.inconclusiveShadow ?? null
   if (isLong || report === null || report.length === lines.length) return lines
   return [...report, "--long shows the app's output"]
 }

@@ -43,7 +43,9 @@ test('advice for signers is left out, and the diagnosis stays', (t) => {
 })
 
 const commandsFor = (facts: object, about: object = {}): readonly string[] => {
-  const remedies = [{ purpose: 'to stop it', command: 'ota-publish abort new' }]
+  const remedies = [
+    { purpose: 'to stop it', command: 'ota-publish abort new', audience: 'signers', kind: 'abort' }
+  ]
   const problems = [{ release: 'new', remedies, ...about }] as unknown as Problem[]
   const status = {
     problems,
