@@ -1,11 +1,9 @@
 /**
- * Up to 0.31.0, some facts existed only as words: in a node's status, in the answers of its daemon, in
- * stored failures and in logs. This is the one file that reads those words. Released programs read the
- * same words from today's nodes, so `sentences` must never change.
+ * Some facts exist only as words: in a status that has no room for its kinds, and in logs. This is the one
+ * file that reads those words. 0.33.0 reads the same words from today's nodes, so `sentences` must not change.
  */
 import {
   statusReason,
-  type FailureKind,
   type FindingKind,
   type ReasonKind,
   type StatusReason
@@ -26,9 +24,8 @@ export const sentences = {
   failedTest: 'verify.run ',
   /** The end of a failed test that an outage would explain. */
   ambiguousTest: ': an outage, or a test that the old version cannot pass',
-  /** The beginning of a stored failure, and the end of one that a newer launcher would not have had. */
+  /** The beginning of a stored failure. */
   startTimeout: 'not healthy within',
-  oldLauncher: 'update the package and restart ota-node',
   /** The beginnings of the lines in which a service names its address. */
   seeding: 'seeding at ',
   dashboard: 'dashboard at '
@@ -69,42 +66,9 @@ export function readReleasedFinding(text: string): FindingKind | undefined {
   return text.includes(sentences.regression) ? 'measurement' : undefined
 }
 
-/** What an older daemon does not say about a remedy. Only the kinds that leave a release are read. */
-export function readReleasedRemedy(command: string): {
-  readonly audience: 'operator' | 'signers'
-  readonly kind?: 'abort' | 'rollback' | 'node-rollback'
-} {
-  const [program, name] = command.split(' ')
-  if (program !== 'ota-publish')
-    return { audience: 'operator', ...(name === 'rollback' && { kind: 'node-rollback' }) }
-  return { audience: 'signers', ...((name === 'abort' || name === 'rollback') && { kind: name }) }
-}
-
-/** The kind of a failure that an older daemon has stored or sent. */
-export function readReleasedFailure(message: string): FailureKind | undefined {
-  if (message.startsWith(sentences.startTimeout)) return 'start-timeout'
-  return message.endsWith(sentences.oldLauncher) ? 'old-launcher' : undefined
-}
-
-/** Whether the failure that an older daemon has stored is a refusal by `hooks.before`. */
-export function readIsBeforeHook(message: string): boolean {
-  return message.startsWith('[hooks] before')
-}
-
 /** Whether a launcher has refused a start because it could not listen. It may be any released one. */
 export function readIsListenRefusal(message: string): boolean {
   return /\blisten\b/.test(message)
-}
-
-/** An older daemon's shadow report without the app's output, if the run was inconclusive. */
-export function readInconclusiveShadow(lines: readonly string[]): readonly string[] | null {
-  if (lines[0]?.startsWith('shadow inconclusive') !== true) return null
-  return lines.filter((line) => !line.startsWith('| ') && !line.startsWith('probe: '))
-}
-
-/** Whether an older daemon refuses its invite's slot because that was revoked. */
-export function readIsSlotRevoked(slot: number, reason: string): boolean {
-  return reason.startsWith(`slot ${slot} `)
 }
 
 /** What a seeder's log says about its start. A seeder has no control socket to ask. */

@@ -62,6 +62,7 @@ import { previewParamsChange } from '../status/app-params.ts'
 import { explainIncompatibility } from '../status/incompatibility.ts'
 import type { EraPorts } from '../node/eras/ports.ts'
 import { suspendedAtStart } from '../node/eras/startup-check.ts'
+import { withMigratedHome } from '../context/migrated-home.ts'
 import type { Own } from '../../net/replica/replication.ts'
 import { VariablesStore } from '../../host/deploy/home/variables-store.ts'
 import { ChannelVariables } from '../../host/deploy/spec/channel-variables.ts'
@@ -91,8 +92,9 @@ export interface OpenNodeOptions {
 }
 
 /** Opens a home's components in dependency order and returns its `Node`. */
-export async function openNode(context: DaemonContext, options: OpenNodeOptions): Promise<Node> {
+export async function openNode(found: DaemonContext, options: OpenNodeOptions): Promise<Node> {
   const { own, local, onFatal } = options
+  const context = await withMigratedHome(found, local)
   const { clock, disk, log, home, authority, pool, identity, config } = context
   const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
   const store = createNodeStore(context, {

@@ -53,7 +53,6 @@ import { HostFaultMonitor } from './host-faults/host-fault-monitor.ts'
 import { RunnerServices } from './runner/runner-services.ts'
 import { SlotDispatcher } from './slot-dispatcher.ts'
 import { competeForPort } from './spec/addresses.ts'
-import { keepDefaultProxies } from './spec/default-proxies.ts'
 import { recoverHome } from './recover-home.ts'
 import { DataCopies } from './state/data-copies.ts'
 import { WriteMonitor } from './state/write-monitor.ts'
@@ -351,7 +350,6 @@ export class Deployer extends Resource {
     this.own(await takeLock(join(this.home.path, 'lock')))
     await this.own(this.failures).load([this.#options.local(), this.#options.user ?? null])
     await this.furtherProcesses.health.load()
-    await keepDefaultProxies({ disk: this.#disk, home: this.home })
     await this.own(this.repair).open()
     await this.hooks.load()
     this.own(this.hooks.final)

@@ -13,17 +13,6 @@ const entriesMax = 8
 type Stored = Pick<SubscriptionState, 'failed' | 'quarantine' | 'trial'>
 const kind = { why: 'own', code: 'health' } as const
 
-/** Before 0.33.0 only `failed` was stored. */
-function entriesOf({ failed, quarantine, trial }: Stored): readonly OwnFailure[] {
-  return (
-    quarantine ??
-    failed.map((release) => {
-      const { tries = 1, resume = 0 } = trial?.release === release ? trial : {}
-      return { release, tries: Math.max(1, tries), nextMs: null, active: true, resume }
-    })
-  )
-}
-
 function toStored(entries: readonly OwnFailure[]): Omit<Stored, 'trial'> {
   const quarantine = entries.slice(-entriesMax)
   return { quarantine, failed: quarantine.filter((one) => one.active).map((one) => one.release) }
@@ -34,7 +23,7 @@ export function withFailure(
   { resume, ...failure }: { release: string; resume: number; isCompleted: boolean },
   nowMs: number
 ): Omit<Stored, 'trial'> {
-  const entries = entriesOf(before)
+  const entries = before.quarantine
   const { release } = failure
   const earlier = entries.find((entry) => entry.release === release)
   const { tries, next: nextMs } = failureLine({ ...failure, ...kind }, earlier?.tries ?? 0, nowMs)
@@ -53,7 +42,7 @@ interface RetryFacts {
 export function afterRetries(before: Stored, facts: RetryFacts): Stored | null {
   let { trial } = before
   let hasChanged = false
-  const entries = entriesOf(before).map((entry) => {
+  const entries = before.quarantine.map((entry) => {
     const { release, resume } = entry
     const state = { quarantine: [{ ...entry, ...kind, by: null }] }
     const automatic = [

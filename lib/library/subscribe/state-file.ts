@@ -10,6 +10,7 @@ import type { Requirements } from '../../core/records/ota-json/requirements.ts'
 import type { Quarantine } from '../../core/cutover/state.ts'
 import type { ParamsByRelease } from './release-params.ts'
 import type { Receipts } from './report-receipts.ts'
+import { migrateLibraryMemory } from '../../core/migrations/stored-json.ts'
 import * as json from '../../core/records/json-format.ts'
 import { rolloutMemoryFormat, ownUpgradeFormat } from '../../core/rollout/state/memory-format.ts'
 import { eraMemoryFormat } from '../../core/rollout/eras/memory-format.ts'
@@ -37,7 +38,7 @@ export interface SubscriptionState {
   /** The z32 ids of releases that failed here, newest last. They get no `turn` event for now. */
   readonly failed: readonly string[]
   /** The failures behind `failed`, and those that have been lifted. */
-  readonly quarantine?: readonly OwnFailure[] | undefined
+  readonly quarantine: readonly OwnFailure[]
   /** `requires` of the latest releases that were downloaded and could not run here. */
   readonly requirements?: Readonly<Record<string, Requirements>> | undefined
   /** Parameters of the most recently fetched releases. */
@@ -60,6 +61,7 @@ const emptyState: SubscriptionState = {
   previous: null,
   trial: null,
   failed: [],
+  quarantine: [],
   params: {},
   eras: noEras,
   rollout: emptyMemory,
@@ -102,7 +104,7 @@ const fileFormat = json.object<SubscriptionState>(
     previous: ['previous', json.nullable(json.id)],
     trial: ['trial', json.withDefault(json.nullable(ownUpgradeFormat), null)],
     failed: ['failed', json.withDefault(json.array(json.id), [])],
-    quarantine: ['quarantine', json.optional(json.array(failureFormat))],
+    quarantine: ['quarantine', json.array(failureFormat)],
     requirements: ['requirements', json.optional(json.record(requirementsFormat))],
     params: ['params', json.withDefault(json.record(json.string), {})],
     eras: ['eras', json.withDefault(eraMemoryFormat, noEras)],
@@ -138,7 +140,9 @@ export class SubscriptionStateFile {
     const path = `${folder}/memory.json`
     const bytes = await disk.read(path)
     const value =
-      bytes === null ? emptyState : orNull(() => json.parse(fileFormat, toText(bytes), path))
+      bytes === null
+        ? emptyState
+        : orNull(() => json.parse(fileFormat, migrateLibraryMemory(toText(bytes)), path))
     if (value === null) log('subscribe.memory-lost', { file: path })
     return new SubscriptionStateFile(disk, path, value ?? emptyState)
   }

@@ -1,18 +1,28 @@
 import test from 'brittle'
-import { current, releases, sampleOf } from './builds.ts'
+import { current, lastRelease, released, releases, sampleOf } from './builds.ts'
 import { assertContract } from '../../support/compat/contract.ts'
 import { readHomes, restoreHomes, scenarioArchive } from './homes.ts'
 import { at, Workspace } from './workspace.ts'
 
 for (const release of sampleOf(releases)) {
   test(
-    `homes, keys and bundles of ${release.name} open and work`,
+    `homes, keys and bundles of ${release.name} open and work, also after a return to the last release`,
     { timeout: 540_000 },
     async (t) => {
       const w = new Workspace()
       t.teardown(() => w.close())
       restoreHomes(w, scenarioArchive(release))
       assertContract(t, `${release.fixtures}homes.json`, await readHomes(w, current))
+
+      t.is(w.read('node/daemon/format'), '1\n')
+
+      // As after a failed self-update, and its repetition.
+      for (const build of [await released(lastRelease), current]) {
+        await w.stop('node')
+        await w.start(build.root, 'node')
+        await w.settled('node', { 'running.label': '2.0.0', 'app.health': 'well' })
+        t.is(await w.app('node', '/2'), 'second')
+      }
 
       await w.node(current, 'rollback')
       await w.settled('node', { 'running.label': '1.0.0' })

@@ -4,6 +4,7 @@ import { fromText } from '../../../lib/core/base/bytes.ts'
 import { attempt, isOtaError } from '../../../lib/core/base/errors.ts'
 import { VERSION } from '../../../lib/core/base/package-version.ts'
 import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import { migrateLibraryMemory } from '../../../lib/core/migrations/stored-json.ts'
 import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import { decodeOtaJson } from '../../../lib/core/records/ota-json/decode.ts'
 import type { Requirements } from '../../../lib/core/records/ota-json/requirements.ts'
@@ -77,7 +78,7 @@ function onNode(steps: readonly Step[]): readonly boolean[] {
 }
 
 function inLibrary(steps: readonly Step[]): readonly boolean[] {
-  let state: Parameters<typeof afterRetries>[0] = { failed: [], trial: null }
+  let state: Parameters<typeof afterRetries>[0] = { failed: [], quarantine: [], trial: null }
   const release = releaseB
   return steps.map((step, index) => {
     const count = (kind: Step) => steps.slice(0, index + 1).filter((one) => one === kind).length
@@ -102,7 +103,8 @@ test('a node and the library agree on when a failed release is tried again', (t)
 
 test('a failure that an earlier library has stored ends too', (t) => {
   const known = { nowMs: 0, isCompleted: () => true, resumeOf: () => 0 }
-  t.alike(afterRetries({ failed: [releaseB], trial: null }, known)?.failed, [])
+  const older = migrateLibraryMemory(JSON.stringify({ failed: [releaseB], trial: null }))
+  t.alike(afterRetries(JSON.parse(older) as Parameters<typeof afterRetries>[0], known)?.failed, [])
 })
 
 test('a resume gives a subscriber new turns, and its success counts', async (t) => {

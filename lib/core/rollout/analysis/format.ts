@@ -192,10 +192,10 @@ const keptBaseline = json.struct({
   activities: history(map(activity))
 })
 
-/** Versions before 0.30.0 read and write only the first check of output. */
+/** The first check of output has a field of its own. */
 interface StoredAnalysis extends Omit<Analysis, 'outputs'> {
   readonly firstOutput: OutputCheck | null
-  readonly otherOutputs: readonly OutputCheck[] | null
+  readonly otherOutputs: readonly OutputCheck[]
 }
 
 const storedAnalysis = json.object<StoredAnalysis>({
@@ -223,7 +223,7 @@ const storedAnalysis = json.object<StoredAnalysis>({
   route: ['route', json.withDefault(json.nullable(json.string), null)],
   resources: ['resources', json.withDefault(json.nullable(resources), null)],
   firstOutput: ['output', json.withDefault(json.nullable(output), null)],
-  otherOutputs: ['otherOutputs', json.withDefault(json.nullable(json.array(output)), null)],
+  otherOutputs: ['otherOutputs', json.withDefault(json.array(output), [])],
   oldWorkers: ['oldWorkers', json.withDefault(json.nullable(activityCheck), null)],
   question: ['question', json.withDefault(json.nullable(question), null)],
   wasUnanswered: ['wasUnanswered', json.withDefault(json.boolean, false)],
@@ -234,39 +234,15 @@ const storedAnalysis = json.object<StoredAnalysis>({
   verification: ['verification', json.withDefault(json.nullable(verification), null)]
 })
 
-/** The single check of an older version also covered the lines that only mention a failure. */
-function wordsCheck(first: OutputCheck): OutputCheck {
-  return { ...first, kind: 'words', held: null }
-}
-
-/** Older versions count dropped connections in the first check, so it is stored with their limits. */
-function withConnections(first: OutputCheck, others: readonly OutputCheck[]): OutputCheck {
-  return { ...first, held: first.held ?? connectionLimits(others) }
-}
-
-function withoutConnections(first: OutputCheck, others: readonly OutputCheck[]): OutputCheck {
-  return connectionLimits(others) === null ? first : { ...first, held: null }
-}
-
-function connectionLimits(checks: readonly OutputCheck[]): HeldConnections | null {
-  return checks.find((check) => check.held !== null)?.held ?? null
-}
-
 export const analysisFormat = json.converted(
   storedAnalysis,
   ({ firstOutput, otherOutputs, ...rest }): Analysis => ({
     ...rest,
-    outputs:
-      firstOutput === null
-        ? []
-        : [
-            withoutConnections(firstOutput, otherOutputs ?? []),
-            ...(otherOutputs ?? [wordsCheck(firstOutput)])
-          ]
+    outputs: firstOutput === null ? [] : [firstOutput, ...otherOutputs]
   }),
   ({ outputs: [firstOutput = null, ...otherOutputs], ...rest }) => ({
     ...rest,
-    firstOutput: firstOutput && withConnections(firstOutput, otherOutputs),
+    firstOutput,
     otherOutputs
   })
 )

@@ -12,7 +12,6 @@ import { MIB } from '../../../core/base/units.ts'
 import type { Pointer } from '../../../core/records/current-pointer.ts'
 import { readLogTail } from './log-tail.ts'
 import { readOnlyNote, type HealthyOutput } from './read-only-note.ts'
-import { readReleasedFailure } from '../../../core/records/released-sentences.ts'
 import { failureKinds } from '../../../core/records/status-reason.ts'
 
 const failuresMax = 32
@@ -114,10 +113,7 @@ export class FailureStore {
     const bytes = await orNull(() => this.#disk.read(this.#path))
     const parsed = bytes && json.parseOr(fileFormat, toText(bytes), () => null)
     if (parsed === null) return
-    this.#failures = parsed.failures.map((failure) => {
-      const kind = failure.kind ?? readReleasedFailure(failure.message)
-      return kind === undefined ? failure : { ...failure, kind }
-    })
+    this.#failures = parsed.failures
     this.isSameVersion = parsed.daemon === VERSION
     this.haveSettingsChanged = parsed.settings !== this.#settings
     this.#areSettingsStored = this.isSameVersion && !this.haveSettingsChanged

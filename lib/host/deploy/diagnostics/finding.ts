@@ -11,8 +11,6 @@ export interface Finding {
   readonly forOthers?: readonly string[]
 }
 
-export const signersOnlyText = "only the network's signers can change that"
-
 export function finding(
   id: string,
   state: Finding['state'],

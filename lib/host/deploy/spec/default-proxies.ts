@@ -1,35 +1,29 @@
-/**
- * Before 0.5.0, `hold` passed on every peer's forwarding headers. A home that served an app in that
- * way keeps doing so for releases without `trustedProxies`, because it may be behind a CDN.
- */
+/** The peers that a home trusts with forwarding headers, for releases without `trustedProxies`. */
 import { join } from 'node:path'
+import { toText } from '../../../core/base/bytes.ts'
+import { orNull } from '../../../core/base/errors.ts'
 import type { Site } from './installation.ts'
 import type { RunSpec } from './runspec-format.ts'
-import { readRunSpec } from './runspec.ts'
-import { orNull } from '../../../core/base/errors.ts'
 
-export const everyPeer: readonly string[] = ['0.0.0.0/0', '::/0']
-
-export const everyPeerWarning = {
-  text: 'any client can set X-Forwarded-* headers, as before this node was upgraded',
-  next: 'set handover.trustedProxies in ota.json to the ranges of your CDN, or to ["private"]'
-} as const
-
-function markerPath({ home }: Site): string {
-  return join(home.path, 'trust-all-proxies')
+export interface DefaultProxies {
+  readonly ranges: readonly string[]
+  /** Set if they include every address. */
+  readonly warning: { readonly text: string; readonly next: string } | null
 }
 
-/** Must precede other work on the home: it knows an older one by its lack of `manifests`. */
-export async function keepDefaultProxies(site: Site): Promise<void> {
-  const { disk, home } = site
-  const pointer = await home.pointer()
-  if (pointer === null || (await disk.stat(join(home.path, 'manifests'))) !== null) return
-  // A damaged file or a full disk must not keep the app down.
-  const spec = await orNull(() => readRunSpec(disk, home.runSpec(pointer.release)))
-  if (spec?.hold === true) await orNull(() => disk.writeDurable(markerPath(site), new Uint8Array()))
-}
-
-export async function trustsEveryPeer(site: Site, spec: RunSpec): Promise<boolean> {
-  if (!spec.hold || spec.trustedProxies !== undefined) return false
-  return (await site.disk.stat(markerPath(site))) !== null
+/** Null if the release decides, or the home has no list. */
+export async function defaultProxies(
+  { disk, home }: Site,
+  spec: RunSpec
+): Promise<DefaultProxies | null> {
+  if (!spec.hold || spec.trustedProxies !== undefined) return null
+  const path = join(home.path, 'trusted-proxies')
+  const bytes = await orNull(() => disk.read(path))
+  if (bytes === null) return null
+  const ranges = toText(bytes).match(/\S+/g) ?? []
+  const warning = {
+    text: 'any client can set X-Forwarded-* headers',
+    next: `list only the ranges of your CDN in ${path}, or delete that file if there is no CDN; then restart the node`
+  }
+  return { ranges, warning: ranges.some((range) => range.endsWith('/0')) ? warning : null }
 }

@@ -23,7 +23,7 @@ import type { RunSpec } from '../spec/runspec-format.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 import type { RunningApp, SlotCommand, StartCommand, CommandBounds } from '../runner/runner.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
-import { everyPeer, everyPeerWarning, trustsEveryPeer } from '../spec/default-proxies.ts'
+import { defaultProxies } from '../spec/default-proxies.ts'
 import { installationOf, type HomeContext } from '../spec/installation.ts'
 import { isRejection } from '../health/health-probe.ts'
 import { HealthMonitor } from '../health/health-monitor.ts'
@@ -413,11 +413,12 @@ export class ProcessExecutor {
       const text = `${name} names a port of the release, so the node may replace its value`
       this.#deps.log('variable-not-applied', { text })
     }
-    if (await trustsEveryPeer(app, spec)) {
-      order = { ...order, trustedProxies: everyPeer }
-      const { text, next } = everyPeerWarning
-      this.#deps.log('every-proxy-trusted', { text: `${text}; ${next}` })
-    }
+    const proxies = await defaultProxies(app, spec)
+    if (proxies !== null) order = { ...order, trustedProxies: proxies.ranges }
+    if (proxies?.warning)
+      this.#deps.log('every-proxy-trusted', {
+        text: `${proxies.warning.text}; ${proxies.warning.next}`
+      })
     try {
       return await completeOrder(runners.programOf(spec), app, order, slot)
     } catch (error) {

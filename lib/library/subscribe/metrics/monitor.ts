@@ -5,6 +5,7 @@ import { DAY } from '../../../core/base/units.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
 import type { PoolView } from '../../../core/evidence/pool-view.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
+import { migrateAnalysis } from '../../../core/migrations/stored-json.ts'
 import * as json from '../../../core/records/json-format.ts'
 import { asksAboutRegression, isUndecided } from '../../../core/rollout/analysis/analysis.ts'
 import { baselineOf, samplesOf, type History } from '../../../core/rollout/analysis/baseline.ts'
@@ -93,11 +94,15 @@ export class MetricMonitor {
     const file = `${folder}/analysis.json`
     const bytes = await disk.read(file)
     if (bytes === null) return new MetricMonitor(files, readings, emptyCanary)
-    const canary = json.parseOr(fileFormat, toText(bytes), (problem) => {
-      json.rejectNewer(toText(bytes), file)
-      log(`${owner}.file-damaged`, { file, problem })
-      return emptyCanary
-    })
+    const canary = json.parseOr(
+      fileFormat,
+      migrateAnalysis(toText(bytes), 'attempt'),
+      (problem) => {
+        json.rejectNewer(toText(bytes), file)
+        log(`${owner}.file-damaged`, { file, problem })
+        return emptyCanary
+      }
+    )
     return new MetricMonitor(files, readings, canary)
   }
 

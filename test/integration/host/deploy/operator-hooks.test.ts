@@ -5,7 +5,6 @@ import test, { type TestContext } from 'brittle'
 import type { Event } from '../../../../lib/core/cutover/events.ts'
 import type { StopRequest } from '../../../../lib/core/cutover/guard/stop-request.ts'
 import { noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
-import { loadHookMoment } from '../../../../lib/host/deploy/state/hook-moment.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { DrivenClock } from '../../../support/clocks.ts'
 import { writeTree } from '../../../support/core/artifact/trees.ts'
@@ -182,30 +181,6 @@ test('once the hook has worked while the app ran, its failure does not stop the 
   const files = { 'daemon/hook-moment': readFileSync(join(path, 'daemon/hook-moment'), 'utf8') }
   t.is(await upgradeExclusive(t, 'exit 1', { files }), 'running cancelled hook-failed')
   t.is(await upgradeExclusive(t, 'exit 0', { files, beforeWhen: 'stopped' }), 'stopped installed')
-})
-
-test('a home keeps the moment that its hook had under an earlier version', async (t) => {
-  const masked = { 'daemon/masked.json': '{}' }
-  const blocked = [{ release: 'next', message: '[hooks] before: exited with code 1' }]
-  for (const { moment, files = {}, prev = from, all = [], before = ['backup'] } of [
-    { moment: 'stopped' },
-    { moment: 'either', before: null },
-    { moment: 'running', files: masked },
-    { moment: 'either', files: masked, prev: null },
-    { moment: 'either', files: masked, all: blocked }
-  ]) {
-    const path = await t.tmp()
-    await writeTree(path, files)
-    const deps = {
-      disk: realDisk(),
-      home: { path, pointer: () => Promise.resolve({ release: 'new', prev } as never) },
-      local: () => ({ ...noLocalApp, hooks: { ...noLocalApp.hooks, before } }),
-      failures: { all: all as never }
-    }
-    t.is(await loadHookMoment(deps), moment)
-    await writeTree(path, masked)
-    t.is(await loadHookMoment(deps), moment, 'and at the next start')
-  }
 })
 
 test('`hooks.beforeWhen` selects one run', async (t) => {

@@ -59,6 +59,7 @@ const emptyState: SubscriptionState = {
   previous: null,
   trial: null,
   failed: [],
+  quarantine: [],
   params: {},
   eras: noEras,
   rollout: emptyMemory,

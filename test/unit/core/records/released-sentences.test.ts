@@ -116,34 +116,9 @@ test('a kind of a later version, or a damaged extension, falls back on the sente
   t.alike(withKinds(sent, null, bytes.subarray(0, 3)).reason, sent)
 })
 
-test('the stored failures and the answers of a released daemon are read', (t) => {
-  const failures = [
-    'not healthy within 60000 ms of its start',
-    'the running launcher is too old for "processes": update the package and restart ota-node',
-    'unhealthy for 30000 ms'
-  ]
-  t.alike(failures.map(released.readReleasedFailure), ['start-timeout', 'old-launcher', undefined])
-  const hooks = ['[hooks] before: exited with code 1', '[hooks] after: exited with code 1']
-  t.alike(hooks.map(released.readIsBeforeHook), [true, false])
+test('a refusal to listen is read', (t) => {
   const refusals = ['EACCES: cannot listen on :80', 'listen EADDRINUSE', 'cannot start "listener"']
   t.alike(refusals.map(released.readIsListenRefusal), [true, true, false])
-  t.ok(released.readIsSlotRevoked(3, 'slot 3 of the invite is revoked'))
-  t.absent(released.readIsSlotRevoked(3, 'the certificate is not covered by its invite'))
-  const report = ['shadow inconclusive, egress pass', 'it exited']
-  t.alike(released.readInconclusiveShadow([...report, 'probe: 500', '| no database']), report)
-  t.is(released.readInconclusiveShadow(['shadow skipped, egress unavailable']), null)
-  const commands = [
-    'ota-publish abort abc',
-    'ota-publish why abc',
-    'ota-node rollback',
-    'ss -tulpn'
-  ]
-  t.alike(commands.map(released.readReleasedRemedy), [
-    { audience: 'signers', kind: 'abort' },
-    { audience: 'signers' },
-    { audience: 'operator', kind: 'node-rollback' },
-    { audience: 'operator' }
-  ])
 })
 
 test('the logs of a seeder and of a dashboard are read', (t) => {

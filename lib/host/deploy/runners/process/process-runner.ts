@@ -6,10 +6,9 @@ import { execErrno } from '../../../sandbox/privileges/drop.ts'
 import { portExpander } from '../../../launcher/ports.ts'
 import type { CommandResult } from '../../../system/run-bounded.ts'
 import { systemPath } from '../../../sandbox/jail/system-mounts.ts'
-import { signersOnlyText } from '../../diagnostics/finding.ts'
 import type { Runner, CommandBounds, RunningApp } from '../../runner/runner.ts'
 import { runShadow, type JailRunResult } from '../../shadow/jail-run.ts'
-import { everyPeerWarning, trustsEveryPeer } from '../../spec/default-proxies.ts'
+import { defaultProxies } from '../../spec/default-proxies.ts'
 import { selectedProcesses } from '../../spec/processes.ts'
 import { mergeRunSpec, readOtaJson } from '../../spec/runspec.ts'
 import { runHook } from '../../state/jailed-hook.ts'
@@ -153,10 +152,10 @@ export const processRunner: Runner = {
   checkSpec: checkLocalCommand,
   requirements: processRequirements,
   suspects: processSuspects,
-  doctor: async (site, installed) =>
-    installed !== null && (await trustsEveryPeer(site, installed))
-      ? [{ id: 'proxies', state: 'warn', ...everyPeerWarning, forOperator: signersOnlyText }]
-      : [],
+  async doctor(site, installed) {
+    const warning = installed && (await defaultProxies(site, installed))?.warning
+    return warning ? [{ id: 'proxies', state: 'warn', ...warning }] : []
+  },
   program: {
     spawnOrder: async (_app, order) => order,
     exec: execBesideApp,

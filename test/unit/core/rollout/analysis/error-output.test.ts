@@ -1,5 +1,6 @@
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
+import { migrateAnalysis } from '../../../../../lib/core/migrations/stored-json.ts'
 import * as json from '../../../../../lib/core/records/json-format.ts'
 import {
   AnalysedNode,
@@ -156,23 +157,22 @@ test('an analysis that 0.25.0 began still counts the lines that mention failures
   const older = JSON.stringify(stored, (key, value: unknown) =>
     ['otherOutputs', 'kind'].includes(key) ? undefined : value
   )
-  node.canary = json.parse(daemonFormat, older, 'the file')
+  node.canary = json.parse(daemonFormat, migrateAnalysis(older, 'record'), 'the file')
   node.serve({ usage: { cpuMs: 200, errorLines: 40, wordLines: 40 } })
   t.ok(node.analysis.question?.text.includes('lines about failures'))
 })
 
-test('the fields that 0.25.0 reads still hold the check of dropped connections', (t) => {
+test('the copy of the limits for dropped connections that 0.33.0 stored is left out', (t) => {
   const node = upgraded({ usage: { cpuMs: 200, openStreams: 20 } })
-  const text = json.stringify(daemonFormat, node.canary)
-  t.alike(
-    json.parse(daemonFormat, text, 'the file').attempt?.analysis.outputs,
-    node.analysis.outputs
-  )
-  const older = JSON.stringify(JSON.parse(text), (key, value: unknown) =>
-    ['otherOutputs', 'kind'].includes(key) ? undefined : value
-  )
-  node.canary = json.parse(daemonFormat, older, 'the file')
-  t.is(node.serve({ usage: { cpuMs: 200, droppedStreams: 18 } }).view.state, 'regressed')
+  const { outputs } = node.analysis
+  const [first, ...others] = outputs
+  const held = others.find((check) => check.held !== null)!.held
+  const attempt = node.canary.attempt!
+  const analysis = { ...attempt.analysis, outputs: [{ ...first!, held }, ...others] }
+  const stored = json.stringify(daemonFormat, { ...node.canary, attempt: { ...attempt, analysis } })
+  const migrated = migrateAnalysis(stored, 'record')
+  t.not(migrated, stored)
+  t.alike(json.parse(daemonFormat, migrated, 'the file').attempt?.analysis.outputs, outputs)
 })
 
 test('the end of a long outage during the check of the old version confirms nothing', (t) => {
