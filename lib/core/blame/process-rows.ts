@@ -398,7 +398,7 @@ const beforeTest: readonly ProcessRow[] = [
     when: {
       oldVersion: 'untested',
       signal: 'crash-loop',
-      stage: 'rolling-out',
+      isInTrial: false,
       isRecent: true,
       group: 'none',
       hasHostFault: false,

@@ -64,7 +64,10 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ stage: 'rolling-out' }, 'process-failed'],
     [{ loggedConnectionError: false }, 'process-failed']
   ],
-  'node-start': [[{ followsNodeStart: false }, 'process-failed']],
+  'node-start': [
+    [{ stage: 'rolling-out' }, 'process-failed'],
+    [{ followsNodeStart: false }, 'process-failed']
+  ],
   'outage-fix': [[{ isOutageFix: false }, 'process-failed']],
   'group-down-at-first-install': [[{ signal: 'exit' }, 'process-failed']],
   'unready-member': [[{ needsTurn: false }, 'process-failed']],
@@ -82,12 +85,15 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
   ],
   'serving-member': [[{ needsTurn: false }, 'process-failed']],
   'recent-crash-loop': [
-    { signal: 'probe' },
-    { isRecent: false },
-    { group: 'healthy' },
-    { hasHostFault: true },
-    { canRollBack: false }
-  ].map((change) => [{ ...change, isServing: true }, 'still-serving']),
+    ...[
+      { signal: 'probe' },
+      { isRecent: false },
+      { group: 'healthy' },
+      { hasHostFault: true },
+      { canRollBack: false }
+    ].map((change): [Facts, string] => [{ ...change, isServing: true }, 'still-serving']),
+    [{ isInTrial: true }, 'process-failed']
+  ],
   'still-serving': [[{ isServing: false }, 'process-failed']],
 
   accepted: [[{ signal: 'error-lines', isWaived: false }, 'regression']],

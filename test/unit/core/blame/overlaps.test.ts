@@ -34,7 +34,7 @@ const permitted: Readonly<Record<string, string>> = {
   'connection-error': `node-start outage-fix group-may-be-down group-is-down unready-member
     worker-connection-error brief-worker-crashes serving-member still-serving`,
   'node-start': `outage-fix group-may-be-down group-is-down unready-member
-    worker-connection-error brief-worker-crashes serving-member still-serving`,
+    worker-connection-error brief-worker-crashes serving-member recent-crash-loop still-serving`,
   'outage-fix': `group-may-be-down group-is-down group-down-at-first-install unready-member
     worker-connection-error brief-worker-crashes serving-member recent-crash-loop still-serving`,
   'group-may-be-down': 'worker-connection-error serving-member still-serving',

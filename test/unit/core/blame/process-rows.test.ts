@@ -71,6 +71,12 @@ function workerCrashes(
 /** The trial ends after 20 seconds. */
 const shortTrial = (): SimulatedHost => upgraded(0, { warmMs: 0, observeMs: 20 * SECOND })
 
+function completedAndCommitted(): SimulatedHost {
+  const sim = shortTrial()
+  sim.dispatch({ tag: 'completed', release: releaseB })
+  return sim
+}
+
 function oldVersionExits(cause: object): SimulatedHost {
   const sim = upgraded(2)
   sim.rules = { ...sim.rules, start: { [releaseA]: 'silent' } }
@@ -315,13 +321,14 @@ const scenarios: readonly Scenario[] = [
   ['worker-connection-error', 'new', () => outcome(workerCrashes(completed(0), 300, true))],
   ['brief-worker-crashes', 'new', () => outcome(workerCrashes(completed(0), 40))],
   ['recent-crash-loop', 'old', () => outcome(workerCrashes(shortTrial(), 60))],
+  ['recent-crash-loop', 'old', () => outcome(workerCrashes(completedAndCommitted(), 60))],
   [
     'still-serving',
     'new',
     () => {
-      const sim = shortTrial()
-      sim.dispatch({ tag: 'completed', release: releaseB })
-      return outcome(workerCrashes(sim, 300))
+      const server = new Server(completedAndCommitted()).run(3_600, () => ({}))
+      const broken = { newCrashes: 1, exit: '1', isFailing: true, isUncaughtError: true }
+      return outcome(server.run(300, () => broken).sim)
     }
   ],
   ['process-failed', 'old', () => outcome(workerCrashes(completed(0), 60))],
