@@ -13,14 +13,16 @@ export interface Metric {
   }[]
 }
 
+/** Of several values with the same labels, only the first is written, since Prometheus rejects repeats. */
 export function formatPrometheus(metrics: readonly Metric[]): string {
-  const lines = metrics.flatMap(({ name, help, type, values }) => [
-    `# HELP upswell_${name} ${help}`,
-    `# TYPE upswell_${name} ${type}`,
-    ...values.map(
-      ({ labels, value, suffix = '' }) => `upswell_${name}${suffix}${formatLabels(labels)} ${value}`
-    )
-  ])
+  const lines = metrics.flatMap(({ name, help, type, values }) => {
+    const series = new Map<string, string>()
+    for (const { labels, value, suffix = '' } of values) {
+      const id = `upswell_${name}${suffix}${formatLabels(labels)}`
+      if (!series.has(id)) series.set(id, `${id} ${value}`)
+    }
+    return [`# HELP upswell_${name} ${help}`, `# TYPE upswell_${name} ${type}`, ...series.values()]
+  })
   return `${lines.join('\n')}\n`
 }
 

@@ -168,10 +168,7 @@ function risenErrors(subject: Subject): Finding | null {
     release,
     text: withDetails(text, route, next),
     figure: { value: failedShare(errors), unit: 'ratio' },
-    remedies: [
-      ...(isOver ? [] : undoChange(subject)),
-      onNode(subject, 'to see the errors', { kind: 'node-logs' })
-    ]
+    remedies: [...(isOver ? [] : undoChange(subject)), showOutput(subject, 'to see the errors')]
   }
 }
 

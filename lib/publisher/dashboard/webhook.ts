@@ -29,7 +29,7 @@ export interface WebhookOptions {
 
 type Outcome = 'delivered' | 'stopped' | { readonly failure: string }
 
-/** Posts each event until it is accepted. Delivered ids are stored, so a restart repeats none. */
+/** Posts each event until it is accepted or outdated. Delivered ids are stored, so a restart repeats none. */
 export class Webhook {
   readonly #deps: WebhookDeps
   readonly #isFormatFixed: boolean
@@ -42,6 +42,8 @@ export class Webhook {
   #target: WebhookTarget
   /** The steady time before which no request is sent. */
   #notBeforeMs = 0
+  /** The time of the newest delivered event on each topic. */
+  readonly #newestMs = new Map<string, number>()
 
   private constructor(deps: WebhookDeps, { url, format, key }: WebhookOptions) {
     this.#deps = deps
@@ -105,6 +107,8 @@ export class Webhook {
 
   /** Waits out `Retry-After` inside the queue, since it applies to every event. */
   async #attempt(event: FleetEvent): Promise<Outcome> {
+    // A newer event has overtaken it, and an all-clear must not follow the alarm that has replaced it.
+    if (event.atMs < (this.#newestMs.get(topicOf(event)) ?? 0)) return 'delivered'
     let target = this.#target
     for (;;) {
       const response = await this.#post(target, event)
@@ -112,6 +116,8 @@ export class Webhook {
       const { status, body, retryAfterMs } = response
       if (status >= 200 && status <= 299) {
         this.#target = target
+        for (const topic of [topicOf(event), ...(event.problems ? ['problems'] : [])])
+          this.#newestMs.set(topic, Math.max(event.atMs, this.#newestMs.get(topic) ?? 0))
         return 'delivered'
       }
       const failure = describeRefusal(response)
@@ -147,6 +153,11 @@ export class Webhook {
   #warn(text: string): void {
     this.#deps.warn(`webhook to ${this.#target.url.host} ${text}`)
   }
+}
+
+/** An event outdates the earlier ones on its channel, or else those of its kind, such as `problems-ended`. */
+function topicOf({ event, channel }: FleetEvent): string {
+  return channel === undefined ? event.replace(/-.*/, '') : `channel ${channel}`
 }
 
 /** Quotes only an error code such as Slack's, because other bodies can repeat the URL. */

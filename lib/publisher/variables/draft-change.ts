@@ -2,7 +2,6 @@
 import { textBytes, toHex } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { envFileVariablesMax, variableChangeBytesMax } from '../../core/base/limits.ts'
-import { formatSize } from '../../core/base/units.ts'
 import { earlierGroupsMax } from '../../core/records/authority/key-record.ts'
 import { forcedChange, type VariableEdit } from '../../core/records/authority/variables.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
@@ -94,11 +93,9 @@ function checkLimits(
       assignments.length > 1
         ? 'import them in several parts'
         : "put it in a file in the nodes' config folder"
-    throw new OtaError(
-      'OVER_LIMIT',
-      `the change has ${formatSize(bytes)}, at most ${formatSize(room)}`,
-      { hint }
-    )
+    throw new OtaError('OVER_LIMIT', `the change has ${bytes} bytes, and at most ${room} fit`, {
+      hint
+    })
   }
   const groups = new Set(allChanges(trustState).map(({ body }) => toHex(body.group)))
   if (groups.size >= groupsMax && assignments.length === 1 && assignments[0]?.action !== 'unset') {

@@ -48,6 +48,6 @@ async function requireFreeSpace(disk: Disk, folder: string, bytes: number): Prom
   const free = await disk.freeBytes(folder)
   if (free >= bytes) return
   const text = `need ${formatSize(bytes)} of free disk in "${folder}", have ${formatSize(free)}`
-  const hint = 'free some disk space; the download resumes automatically'
+  const hint = 'free some disk space, and repeat the command; a running node tries again by itself'
   throw new OtaError('NO_SPACE', text, { facts: { have: free, need: bytes }, hint })
 }

@@ -219,6 +219,26 @@ test('an event that is always refused does not hold back the next', async (t) =>
   t.is(requests[1]!.reply.status, 204)
 })
 
+const at = (atMs: number, name: string, fields = {}): FleetEvent => ({
+  id: name,
+  event: name,
+  atMs,
+  network: 'n',
+  text: '',
+  ...fields
+})
+
+test('an event that is retried never arrives after a newer one on its topic', async (t) => {
+  const { requests, send } = await startReceiver(t, '/', (_, index) => ({
+    status: index < 3 ? 500 : 204
+  }))
+  const stable = { channel: 'stable' }
+  const older = [at(1, 'problems-ended'), at(1, 'completed', stable), at(1, 'trust-expiring')]
+  await send([...older, at(2, 'halted', { ...stable, problems: [] })], 5)
+  const accepted = requests.slice(3).map(({ body }) => (JSON.parse(body) as FleetEvent).id)
+  t.alike(accepted, ['halted', 'trust-expiring'])
+})
+
 test('throttling that a Teams connector reports with status 200 is retried', async (t) => {
   const body = 'Delivery failed: Microsoft Teams endpoint returned HTTP error 429 with ContextId 1'
   const { warnings, send } = await startReceiver(t, paths.teams, failFirst({ status: 200, body }))

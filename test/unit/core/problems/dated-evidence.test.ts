@@ -27,7 +27,7 @@ const nodeOn = (release: string, fields: Partial<NodeFacts>, name = release): No
   ...makeRow(name, { release, target: release, state: 'running', ageMs: 0 }),
   ...fields
 })
-const failing = (release: string, fields: Partial<NodeFacts>, name = release): NodeFacts =>
+const failing = (release: string, fields: Partial<NodeFacts>, name = 'a'): NodeFacts =>
   nodeOn(release, { faults: { errors }, ...fields }, name)
 
 function problemOf(nodes: readonly NodeFacts[], facts: Partial<ChannelFacts> = {}) {
@@ -41,7 +41,7 @@ const completed = (release: string): Partial<ChannelFacts> => ({
   rollout: { ...open, release, outcome: 'completed' },
   inService: { release, forMs: HOUR }
 })
-const logs = 'to see the errors, on the server: ota-node logs'
+const logs = 'to see the errors: ota-publish logs a'
 
 test('a release works only if its canary has succeeded while the old version failed', (t) => {
   const old = failing('one', seen('fails', 20 * SECOND, 5 * SECOND))

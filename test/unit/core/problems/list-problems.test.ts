@@ -69,15 +69,19 @@ test('the command for risen errors depends on which versions have them', (t) => 
   const failing = { ...canary, faults: errors(20) }
   t.alike(
     commands(null, old, failing),
-    ['ota-publish logs a', 'ota-node logs', 'ota-node logs'],
+    ['ota-publish logs a', 'ota-publish logs a', 'ota-publish logs b'],
     'an outage'
   )
-  t.alike(commands(null, old, canary, makeRow('c'), makeRow('d')), ['ota-node logs'], 'one server')
-  t.alike(commands('halted', old, canary), ['ota-node logs'])
+  t.alike(
+    commands(null, old, canary, makeRow('c'), makeRow('d')),
+    ['ota-publish logs a'],
+    'one server'
+  )
+  t.alike(commands('halted', old, canary), ['ota-publish logs a'])
   t.alike(commands('completed', failing), ['ota-publish rollback'])
   const open = channelOf(null, [old, canary])
   const widened = { ...open, rollout: { ...open.rollout!, admitsEveryNode: true } }
-  t.ok(linesOf(widened)[0]?.endsWith('ota-node logs'), 'nothing is left to widen')
+  t.ok(linesOf(widened)[0]?.endsWith('ota-publish logs a'), 'nothing is left to widen')
   const beta = { ...channelOf('completed', [failing]), channel: 'beta' }
   t.ok(linesOf(beta)[0]?.endsWith('ota-publish rollback --channel beta'))
 })

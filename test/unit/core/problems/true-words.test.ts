@@ -53,7 +53,7 @@ test('an earlier outage does not hide a second attempt that fails', (t) => {
       first!
     )
   )
-  t.is(hint, 'to see the errors, on the server: ota-node logs')
+  t.is(hint, 'to see the errors: ota-publish logs a')
 })
 
 test('a node that could not roll back says "failed" only of a release that it blames', (t) => {

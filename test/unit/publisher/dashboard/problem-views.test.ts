@@ -61,6 +61,8 @@ test('the metrics begin with the problems, and nodes cannot create many series',
   t.ok(metrics.includes(`upswell_fleet_problem_figure{${labels},unit="ratio"} 0.25\n`))
   t.is(metrics.match(/^upswell_fleet_problem_info/gm)?.length, 50)
   t.absent(metrics.includes('name="stranger'))
+  const twice = formatFleetMetrics(fleetWith(makeProblem('web'), makeProblem('web')))
+  t.is(twice.match(/^upswell_fleet_problem_(?:info|figure)/gm)?.length, 2, 'no series is repeated')
 })
 
 test('the webhook announces a lasting problem once, and again after it has ended', (t) => {
