@@ -7,7 +7,7 @@ import { splitAtTerminator, type FlagTable } from './flag-spec.ts'
 const homeFlagNames = ['home', 'config', 'service']
 
 /** An id, a path or a placeholder, but no ordinary word or closing punctuation. */
-const argument = String.raw` (?=[a-z]{8}\b(?! [a-z])|[\w-]*(?:[A-Z\d]|\.?\/|\.\w))[\w./][\w./:-]*(?:\w|\.{3})`
+const argument = String.raw` (?=[a-z]{8}\b(?! [a-z])|[\w-]*(?:[A-Z\d]|\.?\/|\.\w))[\w./][\w./:@%+=,-]*(?:\w|\.{3})`
 /** Flags go after these, but before a leading placeholder, which the reader has to replace. */
 const argumentsPattern = `(?:(?! [A-Z])(?:${argument})+)?`
 

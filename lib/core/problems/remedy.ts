@@ -1,4 +1,5 @@
-/** What a person can do about a problem, as data. The browser code shares its types, so it has no imports. */
+/** What a person can do about a problem, as data. The browser code shares its types. */
+import { shellJoin } from '../base/shell.ts'
 
 /** What anybody can run on a node's own machine. */
 type OperatorAction =
@@ -55,7 +56,7 @@ export function nextWiden(release: string, stage: number, stages: number): Actio
 
 export function remedy(purpose: string, action: Action): Remedy {
   const argv = argvOf(action)
-  const command = argv.map((word) => (word.endsWith('*') ? `'${word}'` : word)).join(' ')
+  const command = shellJoin(argv, 'linux')
   const audience = argv[0] === 'ota-publish' ? 'signers' : 'operator'
   return { purpose, command, ...action, audience, argv }
 }

@@ -1,4 +1,5 @@
 /** The `doctor` checks of the machine and home, as pure functions of the gathered facts. */
+import { shellQuote } from '../../core/base/shell.ts'
 import { replacedNodeText } from '../../host/launcher/running-node.ts'
 import { relative } from 'node:path'
 import type { MachineFacts, PathPermissions } from './inspect-machine.ts'
@@ -40,7 +41,12 @@ function checkPermissions({ modes, home, uid }: MachineFacts): Finding {
   if (bad === undefined) return finding('modes', 'ok', 'keys and folders have safe permissions')
   const name = relative(home, bad.entry.path) || 'the home'
   const mode = bad.entry.needs === 'own' ? 'go-rwx' : 'go-w'
-  return finding('modes', 'fail', `${name} ${bad.fault}`, `run: chmod ${mode} ${bad.entry.path}`)
+  return finding(
+    'modes',
+    'fail',
+    `${name} ${bad.fault}`,
+    `run: chmod ${mode} ${shellQuote(bad.entry.path)}`
+  )
 }
 
 function permissionProblem(

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { isatty } from 'node:tty'
+import { shellJoin } from '../../core/base/shell.ts'
 import { noop } from '../../core/base/noop.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { openOutputPipes, outputFlushed, spawnWithOutput } from './output-pipes.ts'
@@ -159,7 +160,7 @@ async function runAttached(
   argv: readonly string[],
   { cwd, env, uid, gid, timeMs }: RunBounds
 ): Promise<CommandResult> {
-  const line = argv.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ')
+  const line = shellJoin(argv)
   const inTerminal = [script, '--quiet', '--return', '--command', `exec ${line}`, '/dev/null']
   const hasScript = hasTerminal() && existsSync(script)
   const [program = '', ...args] = hasScript ? inTerminal : argv

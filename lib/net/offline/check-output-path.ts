@@ -1,4 +1,5 @@
 import { basename, dirname } from 'node:path'
+import { shellQuote } from '../../core/base/shell.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import type { Disk } from '../../core/base/ports.ts'
 
@@ -10,12 +11,12 @@ export async function checkOutputPath(disk: Disk, path: string): Promise<void> {
   if (basename(path) === '-') return
   if ((await disk.stat(path))?.type === 'folder') {
     throw new OtaError('USAGE', `"${path}" is a folder, expected a file`, {
-      hint: `specify a file: -o ${path}/NAME`
+      hint: `specify a file: -o ${shellQuote(path)}/NAME`
     })
   }
   const folder = dirname(path)
   if ((await disk.stat(folder)) !== null) return
   throw new OtaError('USAGE', `output folder "${folder}" does not exist`, {
-    hint: `create it first: mkdir -p ${folder}`
+    hint: `create it first: mkdir -p ${shellQuote(folder)}`
   })
 }

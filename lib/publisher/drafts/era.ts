@@ -1,4 +1,5 @@
 /** Drafts statements that announce, schedule and cancel eras. */
+import { shellQuote } from '../../core/base/shell.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { DAY, HOUR, PPM } from '../../core/base/units.ts'
 import type { Era } from '../../core/records/authority/era.ts'
@@ -155,7 +156,7 @@ function requireActiveEra(trustState: TrustState, name: string): EraPlan {
   if (plan !== undefined && plan.status !== 'cancelled') return plan
   const status = plan === undefined ? 'is not announced' : 'is cancelled'
   throw new OtaError('USAGE', `era "${name}" ${status}`, {
-    hint: `announce it first: ota-publish era announce ${name}`
+    hint: `announce it first: ota-publish era announce ${shellQuote(name)}`
   })
 }
 

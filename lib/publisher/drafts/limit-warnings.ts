@@ -1,4 +1,5 @@
 /** Warns of counts that only grow, while there is time to act. */
+import { shellQuote } from '../../core/base/shell.ts'
 import { equal } from '../../core/base/bytes.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import { permanentStatementsMax } from '../../core/base/limits.ts'
@@ -17,7 +18,7 @@ export function limitWarnings(trustState: TrustState): readonly string[] {
     const used = next - (draw?.first ?? 0)
     if (used < warnedShare * drawValues) return []
     const name = escapeText(label)
-    return `draw signer "${name}" has ${Math.max(0, drawValues - used)} values left; replace its key: ota-publish trust rotate --drop ${name} --add CARD`
+    return `draw signer "${name}" has ${Math.max(0, drawValues - used)} values left; replace its key: ota-publish trust rotate --drop ${shellQuote(name)} --add CARD`
   })
   const permanent = [
     trustState.controls.filter(({ body }) => body.action !== 'widen'),

@@ -1,4 +1,5 @@
 /** Counts a draft's signatures against the quorums it needs. */
+import { shellQuote } from '../../core/base/shell.ts'
 import { equal, toHex, type Bytes, compareText } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { decodeEntry, normaliseEntries } from '../../core/records/authority/signature-entries.ts'
@@ -101,7 +102,7 @@ export function requireQuorum(draft: Draft, count: Tally, arg: string): void {
   }
   const isFirstTrust = equal(draft.id, draft.network)
   const online = isFirstTrust ? '' : '; or commit it with --ask, which needs no files'
-  const hint = `ask ${awaitedSigners(count)} to run: ota-publish sign ${arg}${online}`
+  const hint = `ask ${awaitedSigners(count)} to run: ota-publish sign ${shellQuote(arg)}${online}`
   if (quorum.have < quorum.need) throw thresholdError(draft, quorum, hint)
   const drawSigner = count.drawSigners[0]
   if (drawSigner === undefined) return

@@ -1,3 +1,4 @@
+import { shellQuote } from '../../core/base/shell.ts'
 import { toHex, equal, alloc, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import type { Log } from '../../core/base/ports.ts'
@@ -380,7 +381,7 @@ async function noAccessError(publisher: PublisherContext): Promise<OtaError> {
     hint:
       key === undefined
         ? 'this home has no signing key, so pass an invite once with --invite FILE'
-        : `open the key once, so that this home can prove it: ota-publish keys card --label ${key.label}`
+        : `open the key once, so that this home can prove it: ota-publish keys card --label ${shellQuote(key.label)}`
   })
 }
 

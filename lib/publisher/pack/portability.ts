@@ -1,4 +1,5 @@
 /** Advice for a folder that is packed on one system and runs on another. */
+import { shellQuote } from '../../core/base/shell.ts'
 import type { Manifest } from '../../core/artifact/manifest.ts'
 import { toText } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
@@ -16,7 +17,7 @@ export async function executableHint(disk: Disk, folder: string, path: string): 
   const isListed = disk.isWindows === true || (await disk.stat(`${folder}/.otaexec`)) !== null
   return isListed
     ? `list ${path}, and every other executable file, in .otaexec`
-    : `run chmod +x ${path} in the build folder`
+    : `run chmod +x ${shellQuote(path)} in the build folder`
 }
 
 /** Appended to the hint for a build that does not match a release. */

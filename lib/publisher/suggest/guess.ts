@@ -1,3 +1,4 @@
+import { shellQuote } from '../../core/base/shell.ts'
 import type { Persist } from '../../core/records/ota-json/types.ts'
 import type { StopSignal } from '../pack/queue-signals.ts'
 
@@ -100,9 +101,7 @@ export function applicableNotes(notes: Readonly<Record<string, boolean>>): reado
 export function shellCommand(argv: readonly string[]): string {
   return argv
     .map((word) =>
-      /^[\w./:=@,+-]+$/.test(word.replaceAll('${PORT}', '0'))
-        ? word
-        : `'${word.replaceAll("'", String.raw`'\''`)}'`
+      /^[\w./:=@,+-]+$/.test(word.replaceAll('${PORT}', '0')) ? word : shellQuote(word, 'linux')
     )
     .join(' ')
 }

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { EXIT } from '../../../core/base/error-codes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
@@ -286,7 +287,7 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
   const log = await createLog(context)
   await logIgnoredDropIns(context, log)
   if (logsToJournal(context) && process.getuid?.() === 0) {
-    const command = `ota-node setup --seed --home ${resolveHome(context)}`
+    const command = `ota-node setup --seed --home ${shellQuote(resolveHome(context))}`
     log('seeder-runs-as-root', {
       text: `this seeder runs as root; to change that, run: ${command}`
     })

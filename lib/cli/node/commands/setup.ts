@@ -1,6 +1,7 @@
 /** `ota-node setup`: makes this machine a node, as a systemd service. */
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { formatTable } from '../../../core/base/format-text.ts'
 import type { Disk } from '../../../core/base/ports.ts'
@@ -221,7 +222,9 @@ async function summary(
 function printWarnings({ out }: CommandContext, status: NodeStatus): void {
   const closed = status.machine?.data?.closedFolder ?? null
   if (closed !== null)
-    out.warn(`other users cannot read the data; admit one with: setfacl -m u:USER:x ${closed}`)
+    out.warn(
+      `other users cannot read the data; admit one with: setfacl -m u:USER:x ${shellQuote(closed)}`
+    )
   for (const { kind, text } of status.problems ?? [])
     if (kind === 'parts') out.warn(`this node ${text}`)
   const { state, text, next, forOthers } = checkSlot(status)

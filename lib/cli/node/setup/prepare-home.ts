@@ -1,6 +1,7 @@
 /** The part of `setup` that changes the home: configuration, environment file and enrolment. */
 import { statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { equal, fromText, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { userFileBytesMax } from '../../../core/base/limits.ts'
@@ -210,7 +211,9 @@ async function checkEmptyEnv(
   const lost = previous === null ? [] : Object.keys(parseEnvFile(previous).env)
   if (lost.length === 0) return null
   const isIntended = path === '/dev/null'
-  const remedy = isIntended ? '' : `; to undo this, pass --env-file ${join(home, envBackupName)}`
+  const remedy = isIntended
+    ? ''
+    : `; to undo this, pass --env-file ${shellQuote(join(home, envBackupName))}`
   context.out.warn(describeEmptyFile(path, lost) + remedy)
   return isIntended ? null : previous
 }

@@ -1,3 +1,4 @@
+import { shellQuote } from '../../../core/base/shell.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { DAY } from '../../../core/base/units.ts'
 import type { Card } from '../../../core/records/signer-exchange.ts'
@@ -95,7 +96,7 @@ async function initMultiSigner(context: CommandContext): Promise<CommandResult> 
   const missing = draft.body.tag === 'trust' ? describeMissingFeeds(draft.body.trust, cards) : null
   if (missing !== null) context.out.note(missing)
   await saveAddressFlags(context, publisher)
-  const next = `every listed key must sign: ota-publish sign ${path}`
+  const next = `every listed key must sign: ota-publish sign ${shellQuote(path)}`
   context.out.note(`${wroteMessage(context, path)}: ${next}`, ['sign'])
   return { data: { ...data, request: path } }
 }
@@ -190,7 +191,9 @@ async function writeFirstInvite(
   const authority = await requireAuthority(publisher)
   await issueInvites(context, publisher, [path], { key, formerReaders: [], options, authority })
   context.out.note(`move ${path} to your secret store`)
-  context.out.note(`next: ota-publish release DIR, and on each node: ota-node setup ${path}`)
+  context.out.note(
+    `next: ota-publish release DIR, and on each node: ota-node setup ${shellQuote(path)}`
+  )
 }
 
 async function soloKey(context: CommandContext, publisher: PublisherContext): Promise<SigningKey> {

@@ -1,3 +1,4 @@
+import { shellQuote } from '../../../core/base/shell.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import {
   decodeUserText,
@@ -95,7 +96,7 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
   for (const text of [...followers.warnings, ...oneWayWarnings({ trustState, statuses }, release)])
     out.warnOnStderr(text)
   out.note(
-    `${wroteMessage(context, path)}: nothing is published yet; signers run: ota-publish sign ${path}; then run: ota-publish release ${path} SIG...`,
+    `${wroteMessage(context, path)}: nothing is published yet; signers run: ota-publish sign ${shellQuote(path)}; then run: ota-publish release ${shellQuote(path)} SIG...`,
     ['sign']
   )
   return { data }

@@ -18,7 +18,7 @@ import {
   requireQuorum,
   tally
 } from '../../../publisher/drafts/tally.ts'
-import { shellJoin } from '../../../core/base/shell.ts'
+import { shellJoin, shellQuote } from '../../../core/base/shell.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText, pluralize } from '../../../core/base/format-text.ts'
 import {
@@ -203,7 +203,7 @@ function reportSignature(
   out.warn(
     `"${info.label}" is not eligible under trust ${version}: it counts once a trust lists it`
   )
-  const command = `ota-publish trust commit REQ SIG... ${path}`
+  const command = `ota-publish trust commit REQ SIG... ${shellQuote(path)}`
   out.note(`have its committer add ${path}: ${command}`, ['trust commit'])
 }
 

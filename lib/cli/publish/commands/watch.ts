@@ -1,3 +1,4 @@
+import { shellJoin, shellQuote } from '../../../core/base/shell.ts'
 import { equal, toHex } from '../../../core/base/bytes.ts'
 import { OtaError, isOtaError, attempt } from '../../../core/base/errors.ts'
 import { SECOND } from '../../../core/base/units.ts'
@@ -214,12 +215,12 @@ export async function offerAbort(
   const quorum = weakestQuorum(tally(draft, entries, { trust }))
   if (quorum === null) throw new OtaError('TRUST_GAP', `${draftName(draft)} names an unknown trust`)
   const count = `${quorum.have} of ${quorum.need} signatures`
-  const commit = `ota-publish commit ${path} ${files.length === 0 ? 'SIG...' : files.join(' ')}`
+  const commit = `ota-publish commit ${shellQuote(path)} ${files.length === 0 ? 'SIG...' : shellJoin(files)}`
   if (quorum.have >= quorum.need) return out.note(`${count}; publish it with: ${commit}`)
   const others = someOf(quorum.need - quorum.have, quorum.asked)
   out.note(`${count}: send ${path} to ${others}`)
   out.note(
-    `they run: ota-publish sign ${path}; with their answers: ${commit}${files.length === 0 ? '' : ' SIG...'}`,
+    `they run: ota-publish sign ${shellQuote(path)}; with their answers: ${commit}${files.length === 0 ? '' : ' SIG...'}`,
     ['sign']
   )
   out.note(`or collect them without files: ${abortCommand(row)} --ask`)

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { fromText } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { escapeText, formatTable } from '../../../core/base/format-text.ts'
@@ -84,7 +85,7 @@ async function checkMachine(): Promise<void> {
   const path = privateProgramPath(program)
   if (path === null) return
   throw new OtaError('NO_PERMISSION', `the monitor's user could not read ${path}`, {
-    hint: `run: chmod -R o+rX ${path}`
+    hint: `run: chmod -R o+rX ${shellQuote(path)}`
   })
 }
 

@@ -1,4 +1,5 @@
 /** Reads the command of a data release that makes an existing service load the files. */
+import { shellQuote } from '../../base/shell.ts'
 import { readStart } from './commands.ts'
 import type { Field } from './field.ts'
 import type { Activate, Argv } from './types.ts'
@@ -19,5 +20,5 @@ export function activateText(run: Argv): string {
 
 /** The flag of `ota-node` that allows a command, quoted for a shell. */
 export function allowActivateFlag(text: string): string {
-  return `--allow-activate '${text.replaceAll("'", String.raw`'\''`)}'`
+  return `--allow-activate ${shellQuote(text, 'linux')}`
 }

@@ -1,6 +1,7 @@
 import * as fs from 'node:fs/promises'
 import { lchown, readdir, statfs } from 'node:fs/promises'
 import { join, dirname } from 'node:path'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { replaceLink } from './replace-link.ts'
 import { OtaError, attempt, isOtaError } from '../../../core/base/errors.ts'
 import { diskMarginBytes } from '../../../core/base/limits.ts'
@@ -153,7 +154,7 @@ export class Home {
     }
     if (found !== null && (found.mode & 0o022) !== 0) {
       throw new OtaError('NO_PERMISSION', `the home "${this.path}" is writable by others`, {
-        hint: `run: chmod -R go-w ${this.path}`
+        hint: `run: chmod -R go-w ${shellQuote(this.path)}`
       })
     }
     const { user } = this

@@ -1,3 +1,4 @@
+import { shellQuote } from '../../../core/base/shell.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
@@ -45,7 +46,7 @@ export class ReleaseFolders {
 
   get warnings(): readonly string[] {
     const { files, home } = this.#deps
-    const remedy = `admit its readers as the setup guide shows, run chmod o-x ${home.path}/versions and reload`
+    const remedy = `admit its readers as the setup guide shows, run chmod o-x ${shellQuote(`${home.path}/versions`)} and reload`
     const exposed = files.isExposed ? [`every user can read this private release; ${remedy}`] : []
     return [...exposed, ...this.assets.warnings]
   }

@@ -2,6 +2,7 @@
 import { constants } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { formatSize } from '../../../core/base/units.ts'
 import type { AppUser } from '../../sandbox/privileges/app-user.ts'
 import { outputAs } from '../../sandbox/privileges/home-access.ts'
@@ -109,7 +110,7 @@ export async function checkExecMount(
   return {
     reason: 'denied',
     text: `${mount.at} is mounted with noexec, so the release's programs cannot run`,
-    remedy: `run: mount -o remount,exec ${mount.at}`,
+    remedy: `run: mount -o remount,exec ${shellQuote(mount.at)}`,
     requirement
   }
 }

@@ -1,6 +1,7 @@
 /** Makes sure that the app user can reach the home. */
 import { chmod, mkdir, realpath, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { shellJoin, shellQuote } from '../../../core/base/shell.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { AppCommandRunner } from './app-command-runner.ts'
 import { onDisk } from '../../system/system-errors.ts'
@@ -26,7 +27,7 @@ export async function withHomeAccess(user: AppUser, home: string): Promise<AppUs
   const { uid } = await onDisk('stat', home, async () => await stat(home))
   if (uid !== 0) {
     throw new OtaError('CONFIG_INVALID', `[app] user needs a home owned by root, not user ${uid}`, {
-      hint: `run: chown -hR root:root ${home}`
+      hint: `run: chown -hR root:root ${shellQuote(home)}`
     })
   }
   const reachesHome = async (candidate: AppUser) =>
@@ -43,7 +44,7 @@ export async function withHomeAccess(user: AppUser, home: string): Promise<AppUs
   if (mounted !== null && (await reachesHome(mounted))) return mounted
   const folders = await closedParents(user, await realpath(home))
   const text = `[app] user "${user.name}" cannot reach the home: no search permission on ${closed}`
-  const toOpen = folders.length === 0 ? closed : folders.join(' ')
+  const toOpen = shellJoin(folders.length === 0 ? [closed] : folders)
   throw new OtaError('CONFIG_INVALID', text, {
     hint: `move the home, for example below /var/lib/upswell, or run: chmod o+x ${toOpen}`
   })

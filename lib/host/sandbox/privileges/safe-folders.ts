@@ -2,6 +2,7 @@
 import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { errnoOf, onDisk, diskError } from '../../system/system-errors.ts'
 import type { AppUser } from './app-user.ts'
@@ -35,7 +36,7 @@ async function checkStep(home: string, path: string, user: AppUser | null): Prom
   const problem = findProblem(stats, user)
   if (problem === null) return
   if (!stats.isDirectory()) throw refusal(path, problem)
-  const remedy = `chown -R ${process.getuid?.()} ${home} && chmod -R go-w ${home}`
+  const remedy = `chown -R ${process.getuid?.()} ${shellQuote(home)} && chmod -R go-w ${shellQuote(home)}`
   throw refusal(path, problem, `if you restored this home and trust its content, run: ${remedy}`)
 }
 

@@ -1,6 +1,7 @@
 /** Runs the `activate` command of a release once. */
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { shellQuote } from '../../../../core/base/shell.ts'
 import type { Reason } from '../../../../core/cutover/failure-reasons.ts'
 import {
   activateText,
@@ -122,7 +123,7 @@ export function checkPrivilege(
   if (user === null || allowed.includes(command)) return null
   // The setting is replaced as a whole, and a rollback needs the previous release's command.
   const all = [...allowed, command]
-  const setup = `ota-node setup --home ${home} ${all.map(allowActivateFlag).join(' ')}`
+  const setup = `ota-node setup --home ${shellQuote(home)} ${all.map(allowActivateFlag).join(' ')}`
   const line = `allowActivate = ${JSON.stringify(all)}`
   return {
     reason: 'denied',

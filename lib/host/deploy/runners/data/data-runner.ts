@@ -1,4 +1,5 @@
 import { basename, join } from 'node:path'
+import { shellQuote } from '../../../../core/base/shell.ts'
 import { isDataRelease } from '../../../../core/records/ota-json/data-release.ts'
 import { unreachable } from '../../../../core/base/assert.ts'
 import { inBackground } from '../../../../core/base/resource.ts'
@@ -328,9 +329,14 @@ async function checkLink({ disk, home }: Site, release: string): Promise<Finding
   const { path, closedFolder } = view
   if (closedFolder === null) return finding('data', 'ok', `every user can read ${path}`)
   if (basename(closedFolder) === 'versions') {
-    const remedy = `admit a reader with: setfacl -m u:USER:x ${closedFolder}`
+    const remedy = `admit a reader with: setfacl -m u:USER:x ${shellQuote(closedFolder)}`
     return finding('data', 'ok', `${path} is closed to other users; ${remedy}`)
   }
   const text = `other users cannot read ${path}, because they may not enter ${closedFolder}`
-  return finding('data', 'warn', text, `if they need it, run: chmod o+x ${closedFolder}`)
+  return finding(
+    'data',
+    'warn',
+    text,
+    `if they need it, run: chmod o+x ${shellQuote(closedFolder)}`
+  )
 }
