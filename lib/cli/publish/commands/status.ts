@@ -70,7 +70,7 @@ function memberLine(fleet: FleetSnapshot): string {
 }
 
 function channelRows(
-  { rollouts, releases, problems, nodes: all }: FleetSnapshot,
+  { rollouts, releases, nodes: all }: FleetSnapshot,
   rollout: RolloutSummary
 ): Row[] {
   const { channel, inService, state, stages, nodes } = rollout
@@ -94,14 +94,6 @@ function channelRows(
   for (const { kind, text } of rollout.clauses)
     if (kind === 'note') rows.push(['', escapeText(text)])
   if (rollout.awaited !== undefined) rows.push(['', escapeText(rollout.awaited)])
-  const isListed = problems.some(
-    ({ kind, release }) => kind === 'failed' && release === rollout.release
-  )
-  const isShared = all.some(
-    ({ kind, withholdsFailures }) => kind !== null && withholdsFailures !== true
-  )
-  if (rollout.failures > 0 && !isListed && isShared)
-    rows.push(['', "for a node's output, run: ota-publish why NODE"])
   if (shownState === 'halted' && all.some((one) => one.member && one.release === rollout.release))
     rows.push(['', 'the next release goes first to the members that are left on this one'])
   // After a halt, the checks that have passed would only hide the one that failed.
