@@ -79,7 +79,7 @@ const releaseBe7a161: Release = {
   fixtures: 'be7a161/'
 }
 
-export const release4ee948f: Release = {
+const release4ee948f: Release = {
   ...releaseB684761,
   name: '4ee948f',
   commit: '4ee948f74f8ebb61f273c98c43945a0d03e25950',

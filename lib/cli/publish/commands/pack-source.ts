@@ -20,16 +20,8 @@ import { withPeer } from '../../../publisher/network/peer-session.ts'
 import { recipeData, recipeLines, sourceData } from '../review/source.ts'
 import { thisPlatform } from '../../../publisher/pack/platform.ts'
 import { applyExclusions } from '../../../core/artifact/exclude.ts'
-import type { Manifest } from '../../../core/artifact/manifest.ts'
 import { needsUpswell } from '../../../core/base/package-version.ts'
-import { shortFormSince } from '../../../core/records/ota-json/editor-forms.ts'
-import { cronRulesSince } from '../../../core/records/ota-json/schedule.ts'
-import {
-  findNormalisedPath,
-  hasScheduleTabs,
-  hasShortOtaJson,
-  renamedKeysSince
-} from '../../../host/builder/older-builders.ts'
+import { leastBuilderVersion } from '../../../host/builder/older-builders.ts'
 import { findSecrets } from '../../../publisher/pack/secrets.ts'
 import {
   refuseIgnored,
@@ -64,7 +56,7 @@ export async function packFromSource(context: CommandContext): Promise<CommandRe
     const { tree, manifest } = opened.checkout
     const secrets = await findSecrets(publisher.disk, tree, manifest)
     await checkSource(context, publisher, from, { manifest, secrets })
-    await warnOfOlderBuilders(context, publisher, tree, manifest)
+    await warnOfOlderBuilders(context, publisher, tree)
     if (!context.dryRun) await cacheSource(publisher, source, { bundle, tree })
     const built =
       into === null
@@ -213,7 +205,7 @@ async function buildInto(
   try {
     const folder = await buildSource(first, await openSource(first, bundle, source))
     pack = await packBuilt(publisher.disk, folder, platform)
-    await warnOfOlderBuilders(context, publisher, folder, pack.manifest)
+    await warnOfOlderBuilders(context, publisher, folder)
   } finally {
     await removeWorkspace(first)
   }
@@ -228,18 +220,11 @@ async function buildInto(
 async function warnOfOlderBuilders(
   { out }: CommandContext,
   { disk }: PublisherContext,
-  folder: string,
-  manifest: Manifest
+  folder: string
 ): Promise<void> {
-  const isShort = await hasShortOtaJson(disk, folder)
-  const hasTabs = await hasScheduleTabs(disk, folder)
-  const keysSince = await renamedKeysSince(disk, folder)
-  const path = isShort || hasTabs ? 'ota.json' : await findNormalisedPath(disk, folder, manifest)
-  if (path === null) return
-  const needs = needsUpswell(
-    `because of ${escapeText(path)}, building this source`,
-    keysSince ?? (hasTabs ? cronRulesSince : isShort ? shortFormSince : '0.4.0')
-  )
+  const version = await leastBuilderVersion(disk, folder)
+  if (version === null) return
+  const needs = needsUpswell('because of the short form of ota.json, building this source', version)
   out.warn(`${needs}: an older node that gets another tree keeps its current release`)
 }
 

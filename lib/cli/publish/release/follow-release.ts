@@ -387,12 +387,7 @@ class ReleaseProgress {
   concludeEarly(): RolloutVerdict | null {
     const [release, observer] = [this.#release, this.#observer]
     const status = observer.poll().find(({ channel }) => channel === release.body.channel)
-    const verdict = lastVerdict(release, status, observer.outcomeOf(release))
-    if (verdict?.code === null)
-      this.#context.out.warn(
-        `${releaseName(release)} works so far, but --timeout has cut the watching of its first install short`
-      )
-    return verdict
+    return lastVerdict(release, status, observer.outcomeOf(release))
   }
 
   /** Whether another machine has been seen with the release's files. */

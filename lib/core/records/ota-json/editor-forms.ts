@@ -10,7 +10,7 @@ import { parseJson, type Json } from './strict-json.ts'
 const schedules = /(?<!\\)"schedule"\s*:\s*"(?:[ \t]|\\t)*[\d*?@](?:[\w*?,/#+ \t-]|\\t)*"/g
 
 /** A line of a crontab often has tabs between its fields. */
-export function blankScheduleTabs(text: string): string {
+function blankScheduleTabs(text: string): string {
   return text.replaceAll(schedules, (entry) =>
     entry.replace(/"[^"]*"$/, (value) => value.replaceAll(/\t|\\t/g, blank))
   )
@@ -52,11 +52,7 @@ export function withoutEditorForms(text: string): string {
 
 /** Older nodes refuse an unknown key, but ignore one that starts with `x-`. */
 export const publishedProgressKey = 'x-upswell-progress'
-/** The first version that can pack `progress`. */
-export const progressSince = '0.32.0'
 export const publishedInstallerKey = 'x-upswell-installer'
-/** The first version that knows `requires.installer`. */
-export const installerSince = '0.33.0'
 
 /** Renames `metrics.read.NAME.progress` and `requires.installer` in a valid file without comments. */
 export function withPublishedKeys(text: string): string {
@@ -81,9 +77,6 @@ function publishedKeyOf(path: readonly (string | number)[]): string | null {
   const isReading = section === 'metrics' && list === 'read' && !String(name).startsWith('x-')
   return isReading && field === 'progress' && path.length === 4 ? publishedProgressKey : null
 }
-
-/** The first version that can pack the short form. */
-export const shortFormSince = '0.22.0'
 
 /** In `handover`, repeats a class that the author has not chosen. Older nodes ignore the key. */
 export const defaultClassKey = 'x-upswell-default'

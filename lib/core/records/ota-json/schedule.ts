@@ -9,9 +9,6 @@ export interface Schedule {
   readonly tz: string
 }
 
-/** The first version that follows cron at every change of the clocks, and that packs tabs. */
-export const cronRulesSince = '0.25.0'
-
 const parsed = memoize(({ cron, tz }: Schedule) => parse({ cron: withListedTimes(cron), tz }))
 
 /** The first time after `afterMs` at which a run is due; null if there is none. */

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
-import { findNormalisedPath, hasShortOtaJson } from '../../../../lib/host/builder/older-builders.ts'
+import { leastBuilderVersion } from '../../../../lib/host/builder/older-builders.ts'
 import { plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { packBuilt } from '../../../../lib/host/builder/build.ts'
@@ -45,8 +45,6 @@ test('comments and links are normalised at every step', slow, async (t) => {
   await signers.must('a', 'commit', 'file:r.req', 'file:r.sig', '--alone')
   t.is(await requiredDaemon(signers), '')
   t.is(readFileSync(path, 'utf8'), edited, 'the folder is not changed')
-  const { manifest } = await packBuilt(disk, signers.file('mine'), '')
-  t.is(await findNormalisedPath(disk, signers.file('mine'), manifest), 'link')
 })
 
 test('the short form is written out at every step, for nodes of any version', slow, async (t) => {
@@ -64,10 +62,10 @@ test('the short form is written out at every step, for nodes of any version', sl
   await signers.must('a', 'commit', 'file:r.req', 'file:r.sig', '--alone')
   t.is(await requiredDaemon(signers), '')
   t.is(readFileSync(signers.file('build/ota.json'), 'utf8'), short, 'the folder is not changed')
-  t.ok(await hasShortOtaJson(disk, signers.file('mine')))
+  t.is(await leastBuilderVersion(disk, signers.file('mine')), '0.34.0')
   const built = await packBuilt(disk, signers.file('mine'), '')
   writeFileSync(signers.file('mine/ota.json'), plainOtaJson(fromText(short)))
-  t.absent(await hasShortOtaJson(disk, signers.file('mine')))
+  t.is(await leastBuilderVersion(disk, signers.file('mine')), null)
   t.alike((await packBuilt(disk, signers.file('mine'), '')).treeDigest, built.treeDigest)
 })
 
