@@ -4,6 +4,7 @@ import { assert } from '../../core/base/assert.ts'
 import { fromText } from '../../core/base/bytes.ts'
 import type { ImageConfig } from '../../core/records/image/types.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
+import { defaultClass } from '../../core/records/ota-json/editor-forms.ts'
 import { toImageConfig, type ConfigDocument } from './documents.ts'
 import type { SelectedImage } from './select.ts'
 import { appName, formatOtaJson, type SuggestedOtaJson } from '../suggest/suggest-ota-json.ts'
@@ -42,14 +43,11 @@ export function suggestForImage(
     // Two versions must not write to one volume at the same time.
     ...(ports.length > 0 && {
       listen,
-      handover: {
-        class: volumes.length === 0 ? 'overlap' : 'exclusive',
-        proxy: isHttp ? 'hold' : 'bytes'
-      }
+      handover: { ...defaultClass(volumes.length > 0), proxy: isHttp ? 'hold' : 'bytes' }
     }),
     ...(hasAssets && { assets: { '/assets': posix.join('/', config.workdir, 'public/assets') } }),
     ...health,
-    state: { class: volumes.length === 0 ? 'none' : 'external' }
+    state: { class: 'external' }
   })
   const health = healthFields(document, config, listen[0]?.name === 'http')
   const withHealth = fromText(formatOtaJson(fields(health)))
@@ -145,6 +143,6 @@ function notesOf(config: ImageConfig, ports: readonly number[]): readonly string
     local.length > 0 &&
       `Only the node itself can reach port ${local.join(', ')}. Require a password before you change that to 0.0.0.0.`,
     config.volumes.length === 0 &&
-      `Files that it writes are lost at each start. To keep a folder${example} list it in "image.volumes", with state "external" and handover "exclusive".`
+      `Each start begins with the image's files. To keep a folder${example} list it in "image.volumes".`
   ].filter((note) => note !== false)
 }

@@ -1,4 +1,5 @@
 /** Suggests an `ota.json` for the files of an app. */
+import { defaultClass } from '../../core/records/ota-json/editor-forms.ts'
 import { basename } from 'node:path'
 import type { Disk } from '../../core/base/ports.ts'
 import { AppFolder } from './app-folder.ts'
@@ -74,14 +75,14 @@ export function appName(declared: string | null, fileName: string | null, path: 
 function shortForm(name: string, guess: Guess): object | null {
   const { health, persist, data } = guess
   if (!isWebApp(guess) || health === undefined || health.headers !== undefined) return null
-  const [listen, kind] = [addressOf(guess), handoverClass(guess)]
-  const defaultKind = persist !== undefined || data === 'state' ? 'exclusive' : 'overlap'
+  const listen = addressOf(guess)
+  const isImplied = hasFiles(guess) === (persist !== undefined || data === 'state')
   return {
     name,
     ...commandFields(guess),
     ...(listen !== `127.0.0.1:${defaultPort}` && { listen }),
     health: health.path,
-    ...(kind !== defaultKind && { handover: { class: kind } }),
+    ...(!isImplied && { handover: defaultClass(hasFiles(guess)) }),
     ...folderFields(guess),
     ...(data === 'state' && { state: { class: stateClasses[data] } })
   }
@@ -97,7 +98,7 @@ function fullForm(name: string, guess: Guess): object {
     ...(address !== null && { listen: [{ name: 'http', default: address }] }),
     ...(isWebApp(guess) && { health: { probe: probeOf(guess) } }),
     ...(port.tag === 'proxied' && {
-      handover: { class: handoverClass(guess), proxy: port.isHttp ? 'hold' : 'bytes' }
+      handover: { ...defaultClass(hasFiles(guess)), proxy: port.isHttp ? 'hold' : 'bytes' }
     }),
     ...folderFields(guess),
     state: { class: stateClasses[data] }
@@ -132,8 +133,8 @@ function addressOf({ port }: Guess): string | null {
 }
 
 /** Two versions must not write to one folder at the same time. */
-function handoverClass({ data }: Guess): 'exclusive' | 'overlap' {
-  return data === 'state' || data === 'folder' ? 'exclusive' : 'overlap'
+function hasFiles({ data }: Guess): boolean {
+  return data === 'state' || data === 'folder'
 }
 
 function isWebApp({ port }: Guess): boolean {

@@ -311,7 +311,7 @@ test('ota.json is suggested from the image', slow, async (t) => {
     name: 'shop',
     image: { isolated: true, volumes: ['/data'] },
     listen: [{ name: 'main', default: '127.0.0.1:6379', containerPort: 6379 }],
-    handover: { class: 'exclusive', proxy: 'bytes' },
+    handover: { class: 'exclusive', 'x-upswell-default': 'exclusive', proxy: 'bytes' },
     health: { probe: { command: ['/bin/sh', '-c', 'ping ${HOST}'] }, timeout: 30 },
     state: { class: 'external' }
   })
@@ -328,7 +328,7 @@ test('ota.json is suggested from the image', slow, async (t) => {
     Cmd: ['./bin/thrust', './bin/rails', 'server'],
     ExposedPorts: { '80/tcp': {} }
   })
-  t.alike(rails['handover'], { class: 'overlap', proxy: 'hold' })
+  t.alike(rails['handover'], { class: 'overlap', 'x-upswell-default': 'overlap', proxy: 'hold' })
   t.ok(JSON.stringify(rails['health']).includes('http:/up'))
   t.is((await suggest({ Healthcheck: { Test: ['CMD-SHELL', 'a\nb'] } }))['health'], undefined)
   fs.writeFileSync('ota.json', JSON.stringify(redis))
