@@ -54,7 +54,7 @@ export const EXIT = {
   HASH_MISMATCH: 15, // Content differs from what was signed.
   LENGTH_EXCEEDED: 15, // Content is longer than declared.
   BAD_TREE: 15, // Invalid path, link or `ota.json`.
-  NOT_PERSISTED: 15, // The app wrote into its release folder. List the paths under `persist`.
+  NOT_PERSISTED: 15, // The app wrote into its release. List the paths under `persist` or `image.volumes`.
   INCOMPLETE: 15, // Part of the release is missing.
   PATCH_FAILED: 15, // A patch failed. Another download route is used.
   REBUILD_DIFFERS: 15, // The local encoder differs. The release runs but is not fully seeded.

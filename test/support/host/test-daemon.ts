@@ -5,6 +5,7 @@ import { totalFileBytes, encodeManifest, treeDigest } from '../../../lib/core/ar
 import { scanTree } from '../../../lib/core/artifact/scan.ts'
 import type { Log } from '../../../lib/core/base/ports.ts'
 import { nextDeadlineMs } from '../../../lib/core/cutover/edges/deadlines.ts'
+import { beginsOverlap } from '../../../lib/core/cutover/edges/own-files.ts'
 import { step } from '../../../lib/core/cutover/state-machine.ts'
 import type { Command, Report } from '../../../lib/core/cutover/commands.ts'
 import type { Step } from '../../../lib/core/cutover/step-builder.ts'
@@ -193,6 +194,9 @@ export class TestDaemon {
   async #next(before: Promise<void>, event: Event): Promise<void> {
     await before
     if (this.state === null || this.#isClosed || this.deployer.closing !== null) return
+    const overlapping = beginsOverlap(this.state, step(this.state, event, Date.now()).state)
+    const found = overlapping === null ? null : await this.deployer.writes.recheck(overlapping)
+    if (found !== null) await this.#applyStep(step(this.state, found, Date.now()))
     const result = step(this.state, event, Date.now())
     if (result.ignored) {
       this.ignored.push(event)

@@ -1,4 +1,5 @@
 import { uncleanStopsMax } from '../../../core/cutover/edges/unclean-stops.ts'
+import type { DataCopy } from '../../../host/deploy/state/data-copies.ts'
 import type { EnforcedLimit, LimitsView } from '../../../host/sandbox/privileges/limits.ts'
 import { showParam } from '../../../core/records/ota-json/params.ts'
 import { formatSize } from '../../../core/base/units.ts'
@@ -39,6 +40,7 @@ export function deploymentRows(view: DeploymentView): Row[] {
     rows.push(['config', `not applied, the app uses the previous one: ${escapeText(configFault)}`])
   }
   rows.push(...namedRows('changed', (view.written ?? []).map(escapeText)))
+  rows.push(...namedRows('data copy', (view.dataCopies ?? []).map(copyText)))
   if (view.releaseCommand !== undefined) {
     rows.push(['upgrade', `the release command is ${escapeText(view.releaseCommand)}`])
   }
@@ -145,4 +147,8 @@ function uncleanStopLines({ uncleanStops }: DeploymentView): readonly string[] {
   if (suspect === null) return lines
   const cause = `went down uncleanly ${uncleanStopsMax} times in a row with release ${suspect.slice(0, 8)}`
   return [`${cause}, so the node tests whether it stays up with this version`, ...lines]
+}
+
+function copyText({ path, release, atMs }: DataCopy): string {
+  return `${escapeText(path)}, from ${formatTime(atMs)}, before ${release.slice(0, 8)} started`
 }

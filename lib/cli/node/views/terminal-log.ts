@@ -52,6 +52,9 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'owner-not-changed': ({ message }) => `${message}`,
   'files-rescued': ({ release, path }) =>
     `files that were added or changed in ${shortId(release)} are now in ${path}`,
+  exclusive: ({ text }) => `${text}`,
+  'data-copied': ({ text }) => `${text}`,
+  'data-not-copied': ({ text }) => `${text}`,
   'files-adopted': ({ release, path }) => `${shortId(release)} now keeps ${path} in persist/`,
   'paths-not-linked': ({ message }) => `persistent paths are not ready: ${message}`,
   'release-command-queued': () => 'waiting for another node to run the release command first',

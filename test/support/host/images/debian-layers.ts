@@ -12,7 +12,7 @@ const basePackages = ['base-files', 'bash', 'coreutils', 'dash', 'grep', 'libc-b
 /** Left out of the base layer, since the publisher and every node compress each byte. */
 const unusedFiles = /^usr\/(?:share\/(?:doc|info|locale|man|perl5?)|lib\/[^/]+\/(?:gconv|perl.*))$/
 /** Only installation scripts need these, and none is run. */
-const unusedPackages = /^(?:adduser|passwd|perl|libperl|libdb5|libpam)/
+const unusedPackages = /^(?:adduser|passwd|perl|libperl|libdb5|libpam-)/
 
 /** An interrupted `make` leaves nothing that a later run would take for complete. */
 function cached(name: string, make: (layout: string) => void): string {
