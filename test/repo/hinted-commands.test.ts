@@ -34,6 +34,24 @@ test('hinted commands can be parsed', (t) => {
   }
 })
 
+/** A program that takes paths, or a flag that takes one, and the rest of its command. */
+const takesPaths =
+  /(?:\b(?:ch(?:own|mod)|mkdir|setfacl|mount|rm|mv|cp) (?!\+x on)[-+aog]|ota-publish (?:sign|commit|release) |ota-node (?:setup|join|import) |--(?:home|config|env-file|invite) )[^;`'"\n]*/g
+
+test('paths in hinted commands are quoted', (t) => {
+  const unquoted =
+    /\$\{(?:escapeText\()?(?!shell(?:Quote|Join)\()[^}]*(?:[pP]ath|[hH]ome|[fF]older|closed|\.at\b)/
+  const scripts = /daemon\/systemd|host\/(?:sandbox\/jail|launcher)/
+  const commands = sourceFiles(`${repoRoot}/lib`)
+    .filter((path) => !scripts.test(path))
+    .flatMap((path) => readCode(path).match(takesPaths) ?? [])
+  t.ok(commands.length > 30, `${commands.length} commands`)
+  t.alike(
+    commands.filter((command) => unquoted.test(command)),
+    []
+  )
+})
+
 function complete(text: string, line: string, env = {}, forOthers: string[] = []): string {
   return createHintCompleter(publishProgram(), { argv: line.split(' '), env })(text, forOthers)
 }
@@ -61,6 +79,8 @@ test('hints carry the home, the network and npx, unless they are for someone els
     ['ota-publish widen k3k3k3k3.', 'ota-publish widen k3k3k3k3 --home h.'],
     ['ota-publish release a/r.req SIG...', 'ota-publish release a/r.req SIG... --home h'],
     ['each file: ota-publish sign there.req', 'each file: ota-publish sign there.req --home h'],
+    ['ota-publish sign a/b+c.req', 'ota-publish sign a/b+c.req --home h'],
+    ["ota-publish sign 'a b.req'", "ota-publish sign --home h 'a b.req'"],
     ['keep ota-publish seed running.', 'keep ota-publish seed --home h running.']
   ] as const) {
     t.is(complete(text, 'log --home h'), expected)

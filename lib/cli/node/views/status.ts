@@ -1,3 +1,4 @@
+import { shellQuote } from '../../../core/base/shell.ts'
 import { describeChecks } from '../../../core/records/process-checks.ts'
 import { checksOf } from '../../../core/rollout/analysis/coverage.ts'
 import { busyText, describePlannedSwitch, isBusy } from '../../../core/cutover/guard/wait-text.ts'
@@ -366,7 +367,7 @@ function selfUpdateRows(view: SelfUpdateView): readonly Row[] {
   for (const { release, why, code } of quarantine) {
     rows.push(['', `quarantine ${release.slice(0, 8)} ${why}, ${code}`])
   }
-  rows.push(['', `more: ota-node status --home ${escapeText(home)}`])
+  rows.push(['', `more: ota-node status --home ${escapeText(shellQuote(home))}`])
   return rows
 }
 
