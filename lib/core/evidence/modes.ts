@@ -6,6 +6,7 @@ import { cached } from '../base/once.ts'
 import { HOUR, MINUTE } from '../base/units.ts'
 import {
   hasLastingHold,
+  isCheckedRollback,
   isHotfix,
   isImmediate,
   isIntermittent,
@@ -97,6 +98,7 @@ type Mode =
   | 'paced'
   | 'immediate'
   | 'hotfix'
+  | 'checked-rollback'
   | 'fast'
   | 'release-command'
   | 'lasting-hold'
@@ -226,6 +228,8 @@ const rows: readonly Row[] = [
       retriesSoon: true
     }
   },
+  // The old files may no longer suit the database.
+  { when: ['checked-rollback'], rules: { needsFirstSuccess: true } },
   // Two release commands must not overlap.
   { when: ['release-command'], rules: { needsFirstSuccess: true } },
   { when: ['lasting-hold'], rules: { holdsForSigners: true, doubtsOutlastAge: true } },
@@ -283,6 +287,7 @@ function modesOf(policy: Policy, isWidenedToAll: boolean): Readonly<Record<Mode,
     paced: isPaced(policy),
     immediate: isImmediate(policy) || isWidenedToAll,
     hotfix: isHotfix(policy),
+    'checked-rollback': isCheckedRollback(policy) && !isWidenedToAll,
     fast: isFastPlan(policy),
     'release-command': runsReleaseCommand(policy),
     'lasting-hold': hasLastingHold(policy)

@@ -36,7 +36,11 @@ import { resolveInHome } from '../home/release-argument.ts'
 import { warnOfExpiry } from '../home/trust-expiry.ts'
 import { matchingArtifact, previousRelease } from '../pack/previous-release.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
-import { asHotfix, withoutStages } from '../../core/rollout/plan/immediate-plan.ts'
+import {
+  asCheckedRollback,
+  asHotfix,
+  withoutStages
+} from '../../core/rollout/plan/immediate-plan.ts'
 import { planRules, trustRules } from '../../core/evidence/modes.ts'
 import {
   withAcceptedFindings,
@@ -79,6 +83,8 @@ type DraftRequest = ReleaseSettings &
     readonly counted?: ChannelCount | null
     /** A rollout that can never finish, or that a hotfix replaces. The release ends it, unless it ends another. */
     readonly blocked?: Bytes | null
+    /** Most nodes fail their users already, so a rollback can do no further harm. */
+    readonly isFleetFailing?: boolean
   }
 
 export interface ProposedRelease {
@@ -182,7 +188,8 @@ async function toProposal(
   const signed = isImmediate
     ? withoutStages(plan.policy)
     : protectOpenNetwork(trustState.trust?.body.membership, plan)
-  const paced = isHotfix ? asHotfix(signed) : signed
+  const isChecked = request.rollsBack !== undefined && request.isFleetFailing !== true
+  const paced = isHotfix ? asHotfix(signed) : isChecked ? asCheckedRollback(signed) : signed
   const policy = { ...paced, ext: withAcceptedFindings(paced.ext, request.accepted ?? []) }
   const ended =
     request.rollsBack === undefined ? request : { ...request, [field]: request.rollsBack }

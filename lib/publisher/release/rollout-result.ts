@@ -17,6 +17,8 @@ import { lackingNodes, type LackingNode } from './lacking-nodes.ts'
 import { undecidedMembers } from '../fleet/undecided-members.ts'
 import { releaseName } from './select.ts'
 import { firstInstallProvenMs } from '../../core/rollout/reporting/fault-attribution.ts'
+import { remedy } from '../../core/problems/remedy.ts'
+import { isCheckedRollback } from '../../core/records/authority/pace-extension.ts'
 import type { NodeRow } from '../fleet/types.ts'
 
 /**
@@ -82,6 +84,8 @@ export function rolloutVerdict(
 ): RolloutVerdict | null {
   if (status === undefined) return verdictWithoutChannel(release)
   const result = rolloutResult(release, status, outcome)
+  const broken = result === null || result === 'stalled' ? brokenRollback(release, status) : null
+  if (broken !== null) return broken
   if (result === null || (result === 'completed' && isUndecided(release, status)))
     return unresolvedVerdict(release, status, 'whileWaiting')
   const isLate = result === 'failed' && status.state === 'completed'
@@ -97,6 +101,29 @@ export function rolloutVerdict(
   if (result !== 'stalled')
     return { result, code: resultCodes[result], message: brief, summary, lacking }
   return { result, code: stallCode(status), message: escapeText(summary), summary, lacking }
+}
+
+/** A rollback that a node's finding blocks goes no further by itself. */
+function brokenRollback({ id, body }: KnownRelease, status: Status): RolloutVerdict | null {
+  const rejected = body.fixes ?? body.supersedes
+  const isBlocked =
+    status.state === 'hold' ? status.stateAgeMs >= stallConfirmMs : status.state === 'stalled'
+  if (!isCheckedRollback(body.policy) || rejected === null || !isBlocked) return null
+  const node = countedNodes(status.nodeRows).find(
+    ({ release, faults }) => release === toZ32(id) && faults?.finding?.state === 'regressed'
+  )
+  if (node === undefined) return null
+  const ways = [
+    remedy('To go forward again', {
+      kind: 'go-forward',
+      channel: body.channel,
+      release: toZ32(rejected)
+    }),
+    remedy('To roll the other nodes back all the same', { kind: 'widen-all', release: toZ32(id) })
+  ].map(({ purpose, command }) => `${purpose}, run: ${command}`)
+  const summary = `the rollback to ${releaseName({ id, body })} goes no further, because it fails on ${node.name}: ${node.faults?.finding?.text}`
+  const message = [escapeText(summary), ...ways].join('\n  ')
+  return { result: 'stalled', code: 'STALLED', message, summary, lacking: [] }
 }
 
 /** A first install has no old version to compare it with, and is judged by `firstInstallResult`. */

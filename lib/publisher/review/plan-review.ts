@@ -4,6 +4,7 @@ import { formatDuration } from '../../core/base/quantities.ts'
 import type { Policy, Stage, Waypoint, Window } from '../../core/records/authority/policy.ts'
 import { analysisTermsOf } from '../../core/records/authority/analysis-extension.ts'
 import {
+  isCheckedRollback,
   isHotfix,
   isImmediate,
   isIntermittent,
@@ -27,7 +28,11 @@ import { withAssetPrefetch } from '../pack/asset-rollout.ts'
 import { metricsOf, stopsOf } from '../../core/rollout/plan/gate-extensions.ts'
 import { strataOf } from '../../core/records/authority/strata-extension.ts'
 import { unknownInPolicy } from '../../core/records/authority/statement-body.ts'
-import { asHotfix, withoutStages } from '../../core/rollout/plan/immediate-plan.ts'
+import {
+  asCheckedRollback,
+  asHotfix,
+  withoutStages
+} from '../../core/rollout/plan/immediate-plan.ts'
 import {
   acceptedFindingsSince,
   acceptedNamesOf
@@ -52,7 +57,8 @@ export function reviewPlan(policy: Policy, otaJson: OtaJson | null): PlanReview 
     const compiled = withAssetPrefetch(compilePlan(preset, { nodes }), otaJson ? [otaJson] : [])
     const fixing = isFix ? withFixes(compiled) : compiled
     const immediate = isHotfix(policy) ? asHotfix : withoutStages
-    const staged = isImmediate(policy) ? immediate(fixing) : fixing
+    const paced = isImmediate(policy) ? immediate(fixing) : fixing
+    const staged = isCheckedRollback(policy) ? asCheckedRollback(paced) : paced
     return { preset, custom: diffPlans(withDerived(staged, policy, otaJson), policy) }
   })
   return reviews.reduce((best, next) => (next.custom.length < best.custom.length ? next : best))

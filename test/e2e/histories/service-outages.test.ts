@@ -5,6 +5,7 @@ import { fromZ32 } from '../../../lib/core/trust/z32.ts'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import {
   drawIncidentHistory,
+  IncidentWorld,
   playIncident,
   type IncidentHistory
 } from '../../support/histories/incident-history.ts'
@@ -79,6 +80,47 @@ test('commands end the wait for an outage, and a broken old version is left', sl
     t.is((await playIncident({ ...incident, steps })).violation, null, action)
   }
   t.is((await playIncident({ ...incident, migration: 'breaks-old' })).violation, null)
+})
+
+/** Completes 2.0.0 on three servers and rolls it back. `running` counts the servers that have gone back. */
+async function rollBack(
+  changes: Partial<IncidentHistory>,
+  before?: (world: IncidentWorld) => void
+) {
+  const world = new IncidentWorld({ ...incident, servers: 3, forMs: 0, ...changes })
+  Object.assign(world, { failingShare: 1 })
+  world.team.migrates = world.changes.migration !== 'none'
+  await world.beginRollout()
+  const pass = (ms: number) => world.network.run(ms)
+  await world.passUntil(() => world.settledOn(2) === world.nodes.length, 2 * HOUR)
+  await pass(2 * MINUTE)
+  before?.(world)
+  await pass(2 * MINUTE)
+  await world.team.rollBack()
+  await pass(MINUTE)
+  const running = () => world.nodes.filter(({ runs }) => world.seqOf(runs) === 3).length
+  return { world, pass, running }
+}
+
+test('a rollback that breaks a working server goes no further', slow, async (t) => {
+  for (const fleet of [{}, { servers: 6 }, { rollout: 'open' }] as const) {
+    const { world, pass, running } = await rollBack({ ...fleet, migration: 'breaks-old' })
+    await pass(10 * MINUTE)
+    t.is(running(), 1, JSON.stringify(fleet))
+    await world.team.widenAll()
+    await pass(90 * SECOND)
+    t.is(running(), world.nodes.length, 'widen --all goes on')
+  }
+})
+
+test('a rollback waits neither for a lost route, nor in a fleet that fails', slow, async (t) => {
+  for (const missingRoute of [404, 500] as const)
+    t.is((await rollBack({ missingRoute })).running(), 3)
+  const failing = await rollBack({ migration: 'breaks-old' }, (world) => {
+    for (const { app } of world.nodes) app.count()
+    world.fails = () => true
+  })
+  t.is(failing.running(), 3)
 })
 
 test('a command does not wait for an old version that cannot start', slow, async (t) => {

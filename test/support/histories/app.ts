@@ -25,6 +25,8 @@ export interface AppWorld<Server extends Host = Host> {
   readonly network: Network
   readonly seed: number
   readonly traffic: number
+  /** The share of its requests that a failing release fails. */
+  readonly failingShare?: number
   readonly isDatabaseDown: boolean
   buildOf(release: string): Build
   onStart(server: Server, release: string): void
@@ -117,12 +119,12 @@ export class App extends FakeDeployer {
 
   /** Adds the requests since the last call. Call it before their fate changes. */
   count(): void {
-    const { network, traffic, isDatabaseDown } = this.#world
+    const { network, traffic, isDatabaseDown, failingShare = 1 / 3 } = this.#world
     const requests = (traffic * (network.nowMs - this.#countedMs)) / SECOND
     this.#countedMs = network.nowMs
     const process = this.routed === null ? null : this.slots[this.routed]
     if (process?.status !== 'healthy') return
-    const share = isDatabaseDown ? 1 : this.failsRequests(process.release) ? 1 / 3 : 0
+    const share = isDatabaseDown ? 1 : this.failsRequests(process.release) ? failingShare : 0
     if (share * requests > 0) this.#world.onFailure(this.#server, process.release)
     const counters = this.#countersOf(process)
     counters.bad += requests * share

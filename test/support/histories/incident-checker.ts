@@ -46,8 +46,8 @@ const recoveryMs = 3 * MINUTE
 const handoverMs = 15 * SECOND
 /** A resumed plan begins anew, so its next canary first confirms its turn with its peers. */
 const resumeMs = 30 * SECOND
-/** A rollback is a release, which its first node downloads and confirms with its peers. */
-const firstTurnMs = 40 * SECOND
+/** A rollback is a release, which its first node downloads and confirms with its peers, so as to go alone. */
+const firstTurnMs = 50 * SECOND
 /** The members of a rollback take their turns in up to three groups, and then the followers. */
 const turnsMs = 30 * SECOND
 /** A report reaches every node within this time. */

@@ -35,7 +35,11 @@ import type { Server } from './server.ts'
 import { outcomesToName } from '../../../lib/core/rollout/outcome/in-service.ts'
 import { inServiceExtension } from '../../../lib/core/records/authority/in-service-extension.ts'
 import type { FleetKnowledge } from '../../../lib/core/rollout/outcome/outcome.ts'
-import { asHotfix, withoutStages } from '../../../lib/core/rollout/plan/immediate-plan.ts'
+import {
+  asCheckedRollback,
+  asHotfix,
+  withoutStages
+} from '../../../lib/core/rollout/plan/immediate-plan.ts'
 import { findHeldRelease } from '../../../lib/core/trust/state/derive-state.ts'
 
 interface TeamWorld {
@@ -245,7 +249,8 @@ export class Team {
     const staged = this.#draft(this.laptop, fields, 'urgent', false)
     const isStaged =
       hasPlan || whyRollbackIsStaged(history, target, this.#world.network.nowMs) !== null
-    const body = isStaged ? staged : { ...staged, policy: withoutStages(staged.policy) }
+    const policy = isStaged ? staged.policy : withoutStages(staged.policy)
+    const body = { ...staged, policy: asCheckedRollback(policy) }
     if (!isStaged) this.#world.count('immediate rollback')
     const release = await this.#publish(this.laptop, earlier.build, body)
     release.isRollback = true

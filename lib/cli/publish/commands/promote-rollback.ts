@@ -2,6 +2,8 @@
 import { type Preset } from '../../../core/rollout/plan/presets.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import { refusals } from '../../../core/trust/queries/release-permission.ts'
+import { admittedReleases, compareOrder } from '../../../core/trust/state/release-order.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
@@ -19,6 +21,7 @@ import {
   asPending,
   beginRelease,
   draftCandidate,
+  onlineNodes,
   publishRelease
 } from '../release/publish-release.ts'
 import { checkChannel, replacedOtaJson } from '../../../publisher/operations/channel-defaults.ts'
@@ -94,6 +97,17 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       out.note(`${channel} is already rolled back; to go further, pass --to RELEASE`)
       return asPending(draftFromStatement(current.statement))
     }
+    if (
+      !flags.has('to') &&
+      args.length === 0 &&
+      !flags.has('again') &&
+      hasReturned(session, target)
+    ) {
+      const { seq, label } = target.body
+      const data = { release: target.id, channel, seq, label, published: false }
+      const text = `${releaseName(current)} is aborted, and the nodes are back on ${releaseName(target)}; to go further, pass --to RELEASE`
+      return { result: out.conclude('release', data, text) }
+    }
     out.note(`rolling ${channel} back from ${releaseName(current)} to ${releaseName(target)}`)
     refuseObjection(context, history, target)
     if (history.wasServed(target) !== true && target.body.seq > 1)
@@ -123,6 +137,21 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       }
     })
   })
+}
+
+/** Whether aborts have already taken every node that reports back to `target`. */
+function hasReturned(session: PeerSession, target: KnownRelease): boolean {
+  const { trustState } = session.authority
+  const { channel } = target.body
+  const later = admittedReleases(trustState, channel).filter(
+    ({ body }) => compareOrder(body, target.body) > 0
+  )
+  const nodes = onlineNodes(session, channel)
+  return (
+    later.every(({ id }) => refusals(trustState, id).aborted.length > 0) &&
+    nodes.length > 0 &&
+    nodes.every(({ release }) => release === toZ32(target.id))
+  )
 }
 
 function rollbackPlan(current: Policy, count: ChannelCount | null): Preset {

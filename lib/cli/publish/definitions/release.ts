@@ -171,10 +171,12 @@ channel. It needs the usual signatures and continues like "release".`,
 release. This ends the current rollout. The command needs the usual signatures and continues like
 "release".
 
-If the files were in service in the last 30 days, half of the nodes install them at a time,
-without stages. Otherwise, or with --plan, the files roll out in stages. The default plan is then
+If the files were in service in the last 30 days, one node installs them, and then half of the
+nodes at a time, without stages. Otherwise, or with --plan, the files roll out in stages. The default plan is then
 urgent, unless the current release used fast or intermittent, in which case that plan is kept. To
-roll back a state migration, use "abort".`,
+roll back a state migration, use "abort".
+
+If the files fail most requests on a node, the other nodes wait, and --wait exits with 17.`,
     flags: {
       to: option(
         'RELEASE',

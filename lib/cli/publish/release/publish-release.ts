@@ -3,6 +3,7 @@ import { missingPlatforms } from '../../../publisher/pack/previous-release.ts'
 import { basename, relative, resolve } from 'node:path'
 import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
+import { isFleetFailing } from '../../../core/rollout/analysis/rollback-check.ts'
 import { OtaError, isOtaError, attempt } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
@@ -83,6 +84,7 @@ import { keepReaderKey, openReaderKey } from '../open-reader.ts'
 import { tallyData } from '../output/tally.ts'
 import type { ChannelCount } from '../../../publisher/members/fleet-size.ts'
 import type { OwnBuild } from '../../../publisher/review/review.ts'
+import type { NodeRow } from '../../../publisher/fleet/types.ts'
 import { countFollowers } from '../../../publisher/fleet/follower-count.ts'
 import { showReview } from '../review/show-review.ts'
 import { expectsFailureReports } from './first-failure.ts'
@@ -159,12 +161,15 @@ export async function beginRelease(
   return { publisher, settings: await withChannel(publisher, settings) }
 }
 
-/** Syncs, takes the draft from `select`, has it signed, commits it and follows its rollout. */
+/**
+ * Syncs, takes the draft from `select`, has it signed, commits it and follows its rollout. If nothing
+ * needs publishing, `select` returns the result instead.
+ */
 export async function publishRelease(
   context: CommandContext,
   publisher: PublisherContext,
   kind: ReleaseOrigin | 'promotion',
-  select: (session: PeerSession) => Promise<Selection>
+  select: (session: PeerSession) => Promise<Selection | { readonly result: CommandResult }>
 ): Promise<CommandResult> {
   const origin = kind === 'promotion' ? 'files' : kind
   const authority = await requireAuthority(publisher)
@@ -177,7 +182,9 @@ export async function publishRelease(
       await startSeeding(context, session)
       const sync = await syncFleet(context, session)
       const draftedFrom = authority.trustState
-      const selection = await unblock(context, session, await select(session))
+      const selected = await select(session)
+      if ('result' in selected) return selected.result
+      const selection = await unblock(context, session, selected)
       // Which files a rollback or promotion names depends on what this home knows.
       const needsPeer = sync === 'unanswered' && (kind === 'rollback' || kind === 'promotion')
       const options = { origin, passphrases, unconfirmed: needsPeer ? draftedFrom : null }
@@ -327,11 +334,20 @@ export async function draftCandidate(
   await reloadStatements(publisher, authority)
   const blocked = findBlockedRollout(session, settings.channel) ?? unfinished()?.id ?? null
   const label = settings.label ?? defaultLabel
-  const request = { ...settings, label, ...content, counted, blocked, defaultKind: 'code' as const }
+  const fleet = {
+    counted,
+    blocked,
+    isFleetFailing: isFleetFailing(onlineNodes(session, settings.channel))
+  }
+  const request = { ...settings, label, ...content, ...fleet, defaultKind: 'code' as const }
   const { draft } = await draftRelease(context, publisher, authority.trustState, request)
   const pending = { draft, fingerprint, request: null }
   if (!context.dryRun) await savePending(publisher, pending)
   return pending
+}
+
+export function onlineNodes(session: PeerSession, channel: string): readonly NodeRow[] {
+  return recentNodes(session, channel).filter(({ state }) => state !== 'offline')
 }
 
 /** False if the settings end a rollout, set a floor or accept a finding, and `published` does not. */

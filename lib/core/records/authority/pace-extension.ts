@@ -81,6 +81,15 @@ export function withHotfix(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.hotfix)
 }
 
+/** Whether the release is a rollback that stops at the first node on which it fails most requests. */
+export function isCheckedRollback({ ext }: Pick<Policy, 'ext'>): boolean {
+  return hasTag(ext, policyTags.checkedRollback)
+}
+
+export function withCheckedRollback(ext: readonly Ext[]): readonly Ext[] {
+  return withTag(ext, policyTags.checkedRollback)
+}
+
 function hasTag(ext: readonly Ext[], tag: number): boolean {
   return ext.some((item) => item.tag === tag)
 }

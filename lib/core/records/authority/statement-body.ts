@@ -85,7 +85,8 @@ export const policyTags = {
   hotfix: 139,
   acceptedFindings: 140,
   workChecks: 141,
-  followerSpread: 144
+  followerSpread: 144,
+  checkedRollback: 147
 } as const
 
 /** The policy extensions that this version does not support. */

@@ -1,6 +1,9 @@
 /** The plans of a rollback to files that were recently in service, and of a hotfix. */
 import { PPM, SECOND } from '../../base/units.ts'
 import {
+  isImmediate,
+  isIntermittent,
+  withCheckedRollback,
   withHotfix,
   withImmediate,
   withReleaseCommand
@@ -43,12 +46,24 @@ export function withoutStages(policy: Policy): Policy {
 
 /**
  * An immediate plan with one node first. Older nodes ignore the hotfix's extension, but let one node
- * go first for that of a release command. In a staged plan, finding that node takes `settle` periods.
+ * go first for that of a release command.
  */
 export function asHotfix(policy: Policy): Policy {
-  const { gate, plan, ext, ...rest } = withoutStages(policy)
-  const settleMs = plan.small ? gate.settleMs : Math.min(gate.settleMs, immediateTimes.spreadMs)
-  return { ...rest, plan, gate: { ...gate, settleMs }, ext: withHotfix(withReleaseCommand(ext)) }
+  const { ext, ...rest } = withQuickFirstNode(withoutStages(policy))
+  return { ...rest, ext: withHotfix(withReleaseCommand(ext)) }
+}
+
+/** A rollback, with or without stages, that one node tries first. Older nodes ignore the extension. */
+export function asCheckedRollback(policy: Policy): Policy {
+  if (isIntermittent(policy)) return policy
+  const { ext, ...rest } = isImmediate(policy) ? withQuickFirstNode(policy) : policy
+  return { ...rest, ext: withCheckedRollback(ext) }
+}
+
+/** In a staged plan, finding the first node takes `settle` periods. */
+function withQuickFirstNode({ gate, ...rest }: Policy): Policy {
+  const limitMs = rest.plan.small ? Infinity : immediateTimes.spreadMs
+  return { ...rest, gate: { ...gate, settleMs: Math.min(gate.settleMs, limitMs) } }
 }
 
 /** How many of a small plan's nodes upgrade at a time, so that the others keep serving. */

@@ -12,7 +12,16 @@ import {
   acceptsGuesses,
   type Control
 } from '../../../core/records/authority/control.ts'
-import { runsReleaseCommand } from '../../../core/records/authority/pace-extension.ts'
+import type { ErrorWatch } from '../../../core/problems/error-rise.ts'
+import {
+  checkRollback,
+  isFleetFailing,
+  type RollbackCheck
+} from '../../../core/rollout/analysis/rollback-check.ts'
+import {
+  isCheckedRollback,
+  runsReleaseCommand
+} from '../../../core/records/authority/pace-extension.ts'
 import { awaitsOldVersion } from '../../../core/rollout/analysis/attribution.ts'
 import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
 import type { StatusReport } from '../../../core/records/status-report.ts'
@@ -22,6 +31,8 @@ import { widenedToAllMs } from '../../../core/trust/queries/release-permission.t
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
+import type { CutoverExecutor } from '../cutover-executor.ts'
+import type { NodeDeps, NodePorts } from '../dependencies.ts'
 
 interface Sources {
   readonly trustState: TrustState
@@ -65,6 +76,50 @@ export function analysisContext(attempt: Attempt, sources: Sources): AnalysisCon
     isRollback: known !== null && isRollbackRelease(sources.trustState, known),
     hasReleaseCommand: policy !== undefined && runsReleaseCommand(policy)
   }
+}
+
+type Services = Pick<NodeDeps, 'authority' | 'gossip' | 'pool'>
+
+export function fleetOf({
+  authority,
+  gossip,
+  pool
+}: Services): Pick<Sources, 'trustState' | 'members'> {
+  const members = () =>
+    (gossip.status?.table.list() ?? []).filter(({ key }) => pool.memberOf(key) !== null)
+  return { trustState: authority.trustState, members }
+}
+
+interface CheckedNode {
+  readonly services: Services
+  readonly ports: Pick<NodePorts, 'clock'>
+  readonly executor: Pick<CutoverExecutor, 'state' | 'persisted'>
+  readonly isCompleted: (release: string) => boolean
+}
+
+/**
+ * Null unless the node runs a checked rollback whose rollout is open. Null too if the nodes on the
+ * replaced version fail as well, since waiting then protects nobody.
+ */
+export function rollbackCheckOf(
+  attempt: Attempt | null,
+  errors: ErrorWatch,
+  { services, ports, executor, isCompleted }: CheckedNode
+): RollbackCheck | null {
+  const { ownUpgrade } = executor.persisted
+  if (attempt === null || ownUpgrade?.release !== attempt.release) return null
+  const { release, previous, analysis } = attempt
+  const { trustState, members } = fleetOf(services)
+  const policy = findHeldRelease(trustState, fromZ32(release))?.body.policy
+  if (policy === undefined || !isCheckedRollback(policy)) return null
+  if (release !== executor.state.pointer?.release || isCompleted(release)) return null
+  const others = members().filter(
+    ({ ageMs, report: { running } }) =>
+      ageMs < statusMaxAgeMs && running && toZ32(running) === previous
+  )
+  if (isFleetFailing(others.map(({ report }) => report))) return null
+  const samples = errors.windows.flatMap((one) => (one.release === release ? one.sample : []))
+  return checkRollback(analysis, samples, ports.clock.wallMs() - ownUpgrade.startedMs)
 }
 
 /** Whether no measurement of this node can widen the release's rollout any further. */

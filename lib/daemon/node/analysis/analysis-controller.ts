@@ -48,6 +48,7 @@ import type { NodePace } from '../../../core/records/node-pace.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
 import { analysisView, describeQuestion } from '../../../core/rollout/analysis/view.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
+import type { RollbackCheck } from '../../../core/rollout/analysis/rollback-check.ts'
 import { precedentOf } from '../../../core/rollout/progress/pace.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
@@ -59,7 +60,7 @@ import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import { PeerChecks } from '../peers/peer-checks.ts'
 import type { Measured } from '../views/diagnosis.ts'
-import { analysisContext, isWidened } from './analysis-context.ts'
+import { analysisContext, fleetOf, rollbackCheckOf, isWidened } from './analysis-context.ts'
 import {
   analysisFacts,
   milestoneOf,
@@ -227,7 +228,9 @@ export class AnalysisController {
     const yielded = this.#peers?.yieldedRelease
     return {
       outOfStepFor: yielded ? fromZ32(yielded) : undefined,
-      analysis: attempt && analysisFacts(attempt, this.#deps.services.authority.trustState),
+      analysis:
+        attempt &&
+        analysisFacts(attempt, this.#deps.services.authority.trustState, this.#rollbackCheck()),
       hasBaseline: (policy) =>
         isMeasurable(
           baselineOf(history, running),
@@ -385,17 +388,12 @@ export class AnalysisController {
   }
 
   #context(attempt: Attempt, canRollBack: boolean): AnalysisContext {
-    const { services, ports } = this.#deps
     return analysisContext(attempt, {
-      trustState: services.authority.trustState,
-      nowMs: ports.clock.wallMs(),
+      ...fleetOf(this.#deps.services),
+      nowMs: this.#deps.ports.clock.wallMs(),
       canRollBack,
       isCompleted: this.#deps.isCompleted(attempt.release),
-      isOutageFix: this.#deps.executor.persisted.fixes.includes(attempt.release),
-      members: () =>
-        (services.gossip.status?.table.list() ?? []).filter(
-          ({ key }) => services.pool.memberOf(key) !== null
-        )
+      isOutageFix: this.#deps.executor.persisted.fixes.includes(attempt.release)
     })
   }
 
@@ -494,6 +492,7 @@ export class AnalysisController {
       this.#peers?.follow(next)
       await this.#store.save(isUndecided(next.analysis) ? 10 * SECOND : idleSaveMs)
     }
+    if (this.#rollbackCheck() !== null) this.#deps.onChange()
     this.#armTimer()
   }
 
@@ -537,7 +536,16 @@ export class AnalysisController {
     const finding = attempt && isWatched && declaredProblem(attempt.analysis)
     return finding
       ? { finding }
-      : rollbackFault(attempt, running, this.#deps.services.authority.trustState)
+      : rollbackFault(
+          attempt,
+          running,
+          this.#deps.services.authority.trustState,
+          this.#rollbackCheck()
+        )
+  }
+
+  #rollbackCheck(): RollbackCheck | null {
+    return rollbackCheckOf(this.#store.canary.attempt, this.#sampler.errors, this.#deps)
   }
 
   #isCheckingWorkers(attempt: Attempt | null): boolean {
@@ -555,7 +563,8 @@ export class AnalysisController {
     const { queue } = this.#deps
     this.#cancelTimer()
     if (!this.#isOpen) return
-    const idleMs = this.#sampler.workers === undefined ? idleSampleMs : workerSampleMs
+    const isIdle = this.#sampler.workers === undefined && this.#rollbackCheck() === null
+    const idleMs = isIdle ? idleSampleMs : workerSampleMs
     this.#cancelTimer = this.#sampler.awaitWindow(this.#windowMs() ?? idleMs, () => {
       queue.push(async () => await this.#sample())
     })

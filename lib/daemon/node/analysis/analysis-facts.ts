@@ -21,6 +21,7 @@ import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
+import type { RollbackCheck } from '../../../core/rollout/analysis/rollback-check.ts'
 
 type AnalysisFacts = NonNullable<NodeFacts['analysis']>
 
@@ -49,8 +50,12 @@ function blocksByReport({ release, analysis }: Attempt, { controls }: TrustState
   )
 }
 
-/** A finding against a rollback is no failure. It blocks a rollback in stages, and no other. */
-export function analysisFacts(attempt: Attempt, trustState: TrustState): AnalysisFacts {
+/** A finding against a rollback is no failure. It blocks one in stages, and `check` blocks any. */
+export function analysisFacts(
+  attempt: Attempt,
+  trustState: TrustState,
+  check: RollbackCheck | null = null
+): AnalysisFacts {
   const { analysis } = attempt
   const release = fromZ32(attempt.release)
   const policy = findHeldRelease(trustState, release)?.body.policy
@@ -68,6 +73,10 @@ export function analysisFacts(attempt: Attempt, trustState: TrustState): Analysi
     isRunningVerifyCommand: awaitsVerification(analysis) || delaysHotfix(analysis)
   }
   if (policy === undefined || findRollback(trustState, attempt.release) === null) return facts
+  if (check?.kind === 'breaks')
+    return { ...facts, state: 'not-measured', hold: describeBreak(check) }
+  if (check?.kind === 'pending' && analysis.isFirstNode)
+    return { ...facts, state: 'measuring', hold: null, isRunningVerifyCommand: true }
   const state = analysis.state === 'regressed' ? 'not-measured' : analysis.state
   const hold = planRules(policy).awaitsAnalysis ? (findingOf(attempt) ?? facts.hold) : null
   return { ...facts, state, hold }
@@ -77,10 +86,11 @@ export function analysisFacts(attempt: Attempt, trustState: TrustState): Analysi
 export function rollbackFault(
   attempt: Attempt | null,
   running: string | undefined,
-  trustState: TrustState
+  trustState: TrustState,
+  check: RollbackCheck | null = null
 ): Pick<NodeFaults, 'finding'> {
   if (attempt === null || attempt.release !== running) return {}
-  const text = findingOf(attempt)
+  const text = check?.kind === 'breaks' ? describeBreak(check) : findingOf(attempt)
   if (text === null || findRollback(trustState, running) === null) return {}
   return { finding: { state: 'regressed', text } }
 }
@@ -120,6 +130,10 @@ export function milestoneOf(attempt: Attempt | null): string {
     holdOf(attempt.analysis) !== null,
     attempt.analysis.question !== null
   ].join()
+}
+
+function describeBreak({ failed, requests }: RollbackCheck & { kind: 'breaks' }): string {
+  return `${failed} of ${requests} requests fail on routes that the replaced version served`
 }
 
 function findingOf({ release, analysis }: Attempt): string | null {
