@@ -18,6 +18,7 @@ export const launchers = ['detached', true, false] as const
 
 /** How a second copy of the app ends, when it finds the app's store or port taken. */
 export const secondEnds = ['crash', 'error', 'close', 'fail', 'late crash', 'kill'] as const
+type SecondEnd = (typeof secondEnds)[number]
 
 /** Each number is the change to the disk at which that process is killed. */
 export interface RunFaults {
@@ -30,9 +31,9 @@ export interface RunFaults {
   /** A signal ends the run. The app may handle it and exit with an error; a shutdown sends none. */
   readonly quit?: { readonly isEarly: boolean; readonly by: 'signal' | 'handler' | 'shutdown' }
   /** The user starts the app again while it runs, once for each entry. */
-  readonly seconds?: readonly (typeof secondEnds)[number][]
-  /** The user starts it twice at once, and the later copy gets the store. */
-  readonly losesRace?: boolean
+  readonly seconds?: readonly SecondEnd[]
+  /** The user starts it twice at once, the later copy gets the store, and the earlier ends so. */
+  readonly losesRace?: 'crash' | 'error' | 'close' | 'fail' | undefined
   /** The user runs it with sudo, before this run. */
   readonly isAfterRoot?: boolean
   readonly choice?: 'pause' | 'resume' | 'skip' | 'unskip' | undefined
@@ -128,9 +129,16 @@ export class Installation implements Machine {
   }
 
   /** Runs beside a process that is being driven. */
-  async #runSecond(end: (typeof secondEnds)[number]): Promise<void> {
+  async #runSecond(end: SecondEnd): Promise<void> {
     const process = new SimulatedProcess(this)
-    const [updater, { quality }] = await this.#open(process)
+    await this.#endCopy(process, await this.#open(process), end)
+  }
+
+  async #endCopy(
+    process: SimulatedProcess,
+    [updater, { quality }]: [AppUpdater, Version],
+    end: SecondEnd
+  ): Promise<void> {
     if (end === 'late crash' && quality !== 'throws at start') await updater.confirm()
     if (end === 'fail') await updater.fail('crash').catch(this.#expectFullDisk)
     if (end === 'close') await updater.close()
@@ -161,12 +169,12 @@ export class Installation implements Machine {
   }
 
   async #launch(process: SimulatedProcess, faults: RunFaults): Promise<void> {
-    const { isHelp = false, call, quit } = faults
+    const { isHelp = false, call, quit, losesRace } = faults
     const { background } = this.#options
-    const loser = faults.losesRace === true ? new SimulatedProcess(this) : null
-    if (loser !== null) await this.#open(loser)
+    const loser = losesRace && new SimulatedProcess(this)
+    const lost = loser && (await this.#open(loser))
     const [updater, version] = await this.#open(process)
-    loser?.exit('crash')
+    if (losesRace && loser && lost) await this.#endCopy(loser, lost, losesRace)
     this.lastRun.hasWaited = process.hasGoneOnline
     this.notices = updater.notices()
     this.current = updater.current

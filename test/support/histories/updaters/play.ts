@@ -167,7 +167,10 @@ class UpdaterHistory {
     const seconds = Array.from({ length: this.#pick([0, 0, 1, 3]) }, () => this.#pick(secondEnds))
     const choices = ['pause', 'resume', 'resume', 'skip', 'skip', 'unskip'] as const
     const choice = happens(0.4) ? this.#pick(choices) : undefined
-    return { seconds, choice, losesRace: happens(0.15), isAfterRoot: happens(0.2) }
+    const losesRace = happens(0.3)
+      ? this.#pick(['crash', 'error', 'close', 'fail'] as const)
+      : undefined
+    return { seconds, choice, losesRace, isHelp: happens(0.1), isAfterRoot: happens(0.2) }
   }
 
   #checkChoices({ pausedAt, traffic, skipped, started, installers }: Installation): void {
