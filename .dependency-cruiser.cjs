@@ -11,8 +11,9 @@ const modules = {
   core: [
     ['base'],
     ['records'],
-    ['trust'],
-    ['evidence', 'blame', 'grounds'],
+    ['trust', 'migrations'],
+    ['evidence', 'blame'],
+    ['grounds'],
     ['rollout', 'cutover', 'authority', 'artifact'],
     ['processes', 'variables'],
     ['problems']

@@ -4,6 +4,7 @@
  * operator's settings. None of that can allow a switch.
  */
 import type { Ground } from './grounds.ts'
+import { placesLeft, type Exposure } from './tally.ts'
 
 /** A switch between the two versions that a node has on disk. */
 export interface WayBack {
@@ -40,19 +41,6 @@ export interface Install {
   readonly exposure: () => Exposure | null
   /** The member has enrolled, and has since had time to hear of others that did so too. */
   readonly hasClaimedPlace: () => boolean
-}
-
-/** The other members that have started the release and not passed it, and the size of their stage. */
-export interface Exposure {
-  readonly members: number
-  readonly stageSize: number
-}
-
-/** How many members may start beyond a stage that has not passed. */
-export const replacementsMax = 1
-
-export function isAtLimit({ members, stageSize }: Exposure): boolean {
-  return members >= stageSize + replacementsMax
 }
 
 /**
@@ -106,12 +94,12 @@ export function findGround(next: WayBack | Install): Ruling {
   if (node === 'tried' && awaits === null) return allow('second-attempt')
   // However long those members are silent, the release may be the cause.
   const exposure = node === 'member' ? next.exposure() : null
-  if (exposure !== null && isAtLimit(exposure)) return refuse('exposure')
+  const places = exposure === null ? Infinity : placesLeft(exposure)
+  if (places <= 0) return refuse('exposure')
   if (rollout === 'blocked' || (rollout === 'needs-result' && awaits !== null))
     return refuse('rollout')
   // Two replacements that began at the same moment would not count each other.
-  if (exposure !== null && exposure.members >= exposure.stageSize && !next.hasClaimedPlace())
-    return refuse('claim')
+  if (places === 1 && !next.hasClaimedPlace()) return refuse('claim')
   if (rollout === 'needs-result') return allow('evidence')
   if (node === 'follower') return allow('follower')
   return allow(node === 'broken' ? 'broken-first' : 'turn')

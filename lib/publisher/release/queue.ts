@@ -1,6 +1,6 @@
 /** Finds the rollout that a published release has to wait for. */
 import { equal, toHex } from '../../core/base/bytes.ts'
-import { hasSucceeded, isWithdrawn } from '../../core/evidence/reports/reporter.ts'
+import { hasSucceeded } from '../../core/evidence/reports/reporter.ts'
 import { wasInService } from '../../core/rollout/outcome/in-service.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 import { expectedDuration } from '../../core/rollout/plan/duration.ts'
@@ -15,6 +15,7 @@ import type { ChannelStatus } from '../fleet/rollout-observer.ts'
 import { followersOf } from '../../core/rollout/state/liveness.ts'
 import { type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 import { trustRules } from '../../core/evidence/modes.ts'
+import { countResults } from '../../core/grounds/tally.ts'
 
 const endedPhases: ReadonlySet<string> = new Set(['completed', 'halted', 'ended'])
 
@@ -69,9 +70,7 @@ export function wasSkippedForNewer(fleet: FleetKnowledge, { id, body }: KnownRel
 /** Whether the release was in service, or has passed on every node that tried it. */
 function hasWorked(fleet: FleetKnowledge, facts: ReleaseFacts): boolean {
   const { failed, held } = fleet.pool.aggregate(facts.hex)
-  const canaries = fleet.pool
-    .reporters(facts.hex)
-    .filter((node) => node.arm === 'canary' && !isWithdrawn(node))
+  const canaries = countResults(fleet.pool.reporters(facts.hex)).active
   if (failed + held > 0 || canaries.some(({ result }) => result.kind === 'failed')) return false
   return (canaries.length > 0 && canaries.every(hasSucceeded)) || wasInService(fleet, facts)
 }

@@ -48,7 +48,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   gate: {
     description: 'the statistical gate never holds or halts',
     edits: [
-      [`${stages}/staged-plan.js`, 'haltLg >= thresholds(facts.rollout).halt', 'false'],
+      [`${stages}/halt.js`, '.haltLg >= thresholds(rollout).halt', '.haltLg === null'],
       [`${stages}/staged-plan.js`, 'lg >= bounds.holdExit : lg >= bounds.hold', 'false : false']
     ],
     suits: ({ reliesOnGate }) => reliesOnGate === true

@@ -9,13 +9,13 @@ import { noRelease } from '../../evidence/census/census-set.ts'
 import { hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import { channelMembers } from '../state/channel-members.ts'
-import { isWatched } from '../stages/confirmed-failures.ts'
+import { isWatched } from '../stages/halt.ts'
 import {
-  canariesOf,
   haltStageOf,
   isCovered,
   isSettled,
   newRun,
+  tallyOf,
   type RolloutContext
 } from '../progress/context.ts'
 import { isFollowedWithApp, presenceIntervalMs } from '../state/liveness.ts'
@@ -274,7 +274,7 @@ function hasReachedEveryMember(context: RolloutContext, run: Run): boolean {
   const isAwaited = (node: Reporter): boolean =>
     !(skipsStages && hasSucceeded(node)) &&
     (node.result.failures > 0 || !isGone(livenessOf(context, run, node)))
-  if (canariesOf(context).some(isAwaited)) return false
+  if (tallyOf(context).canaries.some(isAwaited)) return false
   const running = channelMembers(input, facts.rollout)
     .filter((member) => !isOffline(context, run, member))
     .map(({ hex }) => presence.get(hex)?.running)

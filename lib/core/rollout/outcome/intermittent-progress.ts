@@ -6,25 +6,19 @@
 import { HOUR, PPM } from '../../base/units.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { type Reporter } from '../../evidence/reports/reporter.ts'
 import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { networkRules } from '../../evidence/modes.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
+import { countResults, failedAttempts, quotaOf } from '../../grounds/tally.ts'
 
 interface Knowledge {
   readonly trustState: TrustState
   readonly pool: PoolView
   readonly nowMs: number
-}
-
-/** What an installation has reported. `worse`: it has crashed, or its metrics look worse. */
-export interface Canary {
-  readonly node: Reporter
-  readonly result: 'pending' | 'passed' | 'worse' | 'failed'
-  readonly signedMs: number
 }
 
 export interface IntermittentProgress {
@@ -33,12 +27,12 @@ export interface IntermittentProgress {
   readonly stage: PlannedStage
   /** When the stage was due to open, by the release's clock. */
   readonly openedMs: number
-  readonly canaries: readonly Canary[]
+  readonly canaries: readonly Reporter[]
   readonly passed: number
   /** The passes that the stage needs. */
   readonly quota: number
   /** Installations that failed or look worse, except those that a `widen` has accepted. */
-  readonly doubts: readonly Canary[]
+  readonly doubts: readonly Reporter[]
   /** The times at which the result may change without new reports. */
   readonly changesMs: readonly number[]
 }
@@ -51,18 +45,19 @@ const overdueBakes = 3
 export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): IntermittentProgress {
   const { pool, nowMs } = input
   const { policy, stagePlan, rules } = facts.rollout
-  const canaries = canariesOf(input, facts)
-  const passes = canaries.filter(({ result }) => result === 'passed')
+  const tally = countResults(pool.reporters(facts.hex).filter(({ conflict }) => !conflict))
+  const { active: canaries, passed: passes } = tally
+  const signedMs = (node: Reporter): number => reportedMs(node, input.trustState.network)
   const passed = passes.length
-  const bad = canaries.filter(({ result }) => result === 'failed' || result === 'worse')
-  const doubts = rules.holdsOnDoubts ? bad.filter(({ signedMs }) => signedMs > facts.widenedMs) : []
+  const bad = [...tally.failing, ...tally.doubts]
+  const doubts = rules.holdsOnDoubts ? bad.filter((node) => signedMs(node) > facts.widenedMs) : []
   const results = passed + bad.length
   const isHeld = isAlarming(input, facts, doubts, results)
   const isClean = !isHeld && isTolerable(facts, doubts.length, results)
   // A release that was queued is overdue from the start, so its reports must be old as well.
   const successMs = policy.gate.checkpointsMs[checkpoint.success] ?? 0
   const hasOldPass = passes.some(
-    ({ node, signedMs }) => node.result.age >= reportSeq.success || nowMs >= signedMs + successMs
+    (node) => node.result.age >= reportSeq.success || nowMs >= signedMs(node) + successMs
   )
 
   const stages = stagePlan.list.filter(({ population }) => population === 0)
@@ -71,7 +66,7 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
   const isTried =
     facts.known.body.fixes !== null ||
     rules.skipsBakes ||
-    passes.some(({ node }) => !wasBroken(facts.rollout, node)) ||
+    passes.some((node) => !wasBroken(facts.rollout, node)) ||
     nowMs >= startMs + overdueBakes * (stages[0]?.bakeMs ?? 0)
   let dueMs = startMs
   for (const [index, stage] of stages.entries()) {
@@ -84,7 +79,7 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
     const overdueMs = openedMs + overdueBakes * stage.bakeMs
     const expected = hasOldPass && nowMs >= overdueMs ? Math.min(places, canaries.length) : places
     const sampled = Math.ceil((stage.maxCanaries * stage.step) / 4)
-    const quota = rules.skipsBakes ? 1 : Math.min(Math.ceil(expected / 2), sampled)
+    const quota = rules.skipsBakes ? 1 : Math.min(quotaOf(rules, expected), sampled)
     // Anyone can forge a pass in an open network, so there only the clock ends a bake.
     const briefMs = startMs + stage.step * briefBakeMs
     const isFull = networkRules(pool).trustsSuccesses && passed >= places && bad.length === 0
@@ -95,7 +90,7 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
 
     const waiting = isTried && passed >= quota && isClean ? 'baking' : 'filling'
     const running = isHeld ? 'hold' : isProven ? 'completed' : waiting
-    const phase = mustHalt(input, facts, bad, results) ? 'halted' : running
+    const phase = mustHalt(input, facts, tally.failing, results) ? 'halted' : running
     const changesMs = [briefMs, dueMs, overdueMs]
     return { phase, stage, openedMs, canaries, passed, quota, doubts, changesMs }
   }
@@ -105,24 +100,6 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
 /** How many installations may have the release by the end of a stage. */
 export function placesOf({ rollout }: ReleaseFacts, { reachPpm }: PlannedStage): number {
   return Math.ceil((rollout.stagePlan.nodes * reachPpm) / PPM)
-}
-
-function canariesOf({ pool, trustState }: Knowledge, { hex }: ReleaseFacts): readonly Canary[] {
-  return pool
-    .reporters(hex)
-    .filter((node) => node.arm === 'canary' && !node.conflict && !isWithdrawn(node))
-    .map((node) => ({
-      node,
-      result: resultOf(node),
-      signedMs: reportedMs(node, trustState.network)
-    }))
-}
-
-function resultOf(node: Reporter): Canary['result'] {
-  const { kind } = node.result
-  if (kind === 'failed' || kind === 'retrying') return 'failed'
-  if (kind === 'trying') return 'pending'
-  return kind === 'doubt' ? 'worse' : 'passed'
 }
 
 /** Machines have faults of their own: allow the plan's ceiling plus two standard deviations. */
@@ -135,7 +112,7 @@ function isTolerable({ rollout }: ReleaseFacts, bad: number, of: number): boolea
 function isAlarming(
   { pool }: Knowledge,
   facts: ReleaseFacts,
-  bad: readonly Canary[],
+  bad: readonly Reporter[],
   results: number
 ): boolean {
   const { list, nodes } = facts.rollout.stagePlan
@@ -146,7 +123,7 @@ function isAlarming(
   if (!isTolerable(facts, bad.length, Math.max(results, least))) return true
   // Forged passes must not outnumber real failures, so the signed size of each stage counts too.
   const isAlarmingIn = (planned: PlannedStage): boolean => {
-    const own = bad.filter(({ node }) => node.stage === planned.stage)
+    const own = bad.filter((node) => node.stage === planned.stage)
     return !isTolerable(facts, own.length, Math.max(least, sizeOf(planned)))
   }
   return !networkRules(pool).trustsSuccesses && list.some(isAlarmingIn)
@@ -156,14 +133,12 @@ function isAlarming(
 function mustHalt(
   input: Knowledge,
   facts: ReleaseFacts,
-  bad: readonly Canary[],
+  failed: readonly Reporter[],
   results: number
 ): boolean {
-  const failed = bad.filter(({ result }) => result === 'failed')
-  const attempts = failed.reduce((sum, { node }) => sum + node.result.failures, 0)
   return (
     networkRules(input.pool).reportsCanHalt &&
-    attempts >= 2 &&
+    failedAttempts(failed) >= 2 &&
     isAlarming(input, facts, failed, results)
   )
 }

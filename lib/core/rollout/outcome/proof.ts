@@ -4,12 +4,12 @@
  */
 import { equal } from '../../base/bytes.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { hasAbstained, hasPassed, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import * as source from './sources.ts'
 import type { Knowledge, Source } from './sources.ts'
+import { countResults } from '../../grounds/tally.ts'
 
 export type Proof =
   /** A member has passed the release, by its report. */
@@ -40,8 +40,8 @@ const verdictSources = [
 /** Returns what proves the release, or null. No command is proof, and neither is running it. */
 export function findProof(input: Knowledge, facts: ReleaseFacts): Proof | null {
   const says = (one: Source): boolean => one(input, facts) === 'completed'
-  if (input.pool.reporters(facts.hex).some(hasPassed) || hasOwnPass(input, facts))
-    return 'successes'
+  const { passed } = countResults(input.pool.reporters(facts.hex))
+  if (passed.length > 0 || hasOwnPass(input, facts)) return 'successes'
   if (facts.first) return source.hasMovedAlone(input, facts) ? 'no-members' : 'first-release'
   if (verdictSources.some(says))
     return input.self?.hasMirror === true && input.network?.peers === 0 ? 'mirror' : 'verdicts'
@@ -56,11 +56,6 @@ export function completeRun(
   run: Run
 ): Run {
   return findProof(input, facts) === null ? run : { ...run, phase: 'completed' }
-}
-
-/** Whether the canary's success also speaks for the members that have yet to upgrade. */
-export function vouches(node: Reporter): boolean {
-  return hasPassed(node) && !hasAbstained(node)
 }
 
 /** A member that the draw has not made a reporter has only its verdict to show its success. */

@@ -1,13 +1,12 @@
 /** Tells which members of a rollout are broken, and whether they go first. */
 import { equal } from '../../base/bytes.ts'
 import { censusMax, type CensusMember } from '../../evidence/census/census-set.ts'
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { channelMembers } from '../state/channel-members.ts'
 import { isOffline } from '../state/liveness.ts'
 import type { Run } from '../state/memory.ts'
 import { excludesOlderNodes, ordersBrokenNodes } from '../state/broken-reporters.ts'
 import type { RunningNode } from './broken-nodes.ts'
-import { canariesOf, type RolloutContext } from './context.ts'
+import { tallyOf, type RolloutContext } from './context.ts'
 
 /** A member and its release. A presence record is more recent than a census entry. */
 export function runningNode(
@@ -34,18 +33,13 @@ export function doBrokenMembersGoFirst(context: RolloutContext, run: Run): boole
   })
 }
 
-/** The canaries that have not withdrawn. */
-export function activeCanaries(context: RolloutContext): readonly Reporter[] {
-  return canariesOf(context).filter((reporter) => !isWithdrawn(reporter))
-}
-
 /** Those of `members` that are online and free to upgrade, and have not begun to. */
 export function pendingMembers(
   context: RolloutContext,
   run: Run,
   members: readonly CensusMember[]
 ): readonly CensusMember[] {
-  const enrolled = new Set(canariesOf(context).map(({ hex }) => hex))
+  const enrolled = new Set(tallyOf(context).canaries.map(({ hex }) => hex))
   return members.filter(
     (member) =>
       !member.heldBack &&

@@ -13,6 +13,7 @@ import type { Release } from '../../records/authority/release.ts'
 import { wasInService } from '../outcome/in-service.ts'
 import { outcomeOf, type FleetKnowledge } from '../outcome/outcome.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
+import { countResults } from '../../grounds/tally.ts'
 
 export interface RunningNode {
   /** Its key. */
@@ -55,10 +56,7 @@ function failedConversions(fleet: FleetKnowledge, earlier: readonly ReleaseFacts
 }
 
 function failedNodes({ pool }: FleetKnowledge, { hex }: ReleaseFacts): readonly string[] {
-  const reporters = pool.reporters(hex)
-  return reporters
-    .filter(({ arm, result }) => arm === 'canary' && result.failures > 0)
-    .map((n) => n.hex)
+  return countResults(pool.reporters(hex)).everFailed.map((node) => node.hex)
 }
 
 /** `findBadReleases` for the releases of the channel that precede `facts`. */

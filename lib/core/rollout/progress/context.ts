@@ -37,7 +37,6 @@ import { defaultPolicy } from '../plan/defaults.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
 import { aloneness, hasMajority } from '../state/liveness.ts'
 import { isAtMirror, mirrorDelayMs } from './mirror-only.ts'
-import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { type Checkpoint, checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
@@ -45,6 +44,7 @@ import { networkRules } from '../../evidence/modes.ts'
 import { followsAllStages } from './responsibility.ts'
 import { isTrustExpired } from '../../trust/state/derive-state.ts'
 import type { Suspension } from '../state/wait.ts'
+import { countResults, type Tally } from '../../grounds/tally.ts'
 
 /** One rollout as seen by one node at one point in time. */
 export interface RolloutContext {
@@ -52,6 +52,11 @@ export interface RolloutContext {
   readonly facts: ReleaseFacts
   readonly wakeup: NextWakeup
 }
+
+/** A plan's own transitions. Each is pure, and returns the same run if nothing changes. */
+export type Steps = Readonly<
+  Record<'begin' | 'advance' | 'leaveStall', (context: RolloutContext, run: Run) => Run>
+>
 
 /**
  * The initial state of a rollout on this node, which waits for two rounds of syncing with peers.
@@ -343,7 +348,7 @@ export function haltStageOf(context: RolloutContext): number {
   const { input, facts } = context
   if (!facts.rollout.rules.hasStages) return 1
   const healthyStages = (): readonly number[] =>
-    canariesOf(context).flatMap((node) => (wasBroken(facts.rollout, node) ? [] : node.stage))
+    tallyOf(context).canaries.flatMap((node) => (wasBroken(facts.rollout, node) ? [] : node.stage))
   const { stages } = input.pool.aggregate(facts.hex)
   // Broken nodes enrol in their own stages before those open.
   const opened = hasBrokenCanaries(input.pool, facts.rollout)
@@ -375,9 +380,8 @@ export function haltRollsBack({ input, facts }: RolloutContext, haltStage: numbe
   return exposedPpm(facts.rollout, haltStage) <= policy.halt.undoUpToPpm
 }
 
-/** The reporters that have upgraded, or were due to, in any stage. */
-export function canariesOf({ input, facts }: RolloutContext): readonly Reporter[] {
-  return input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
+export function tallyOf({ input, facts }: RolloutContext): Tally {
+  return countResults(input.pool.reporters(facts.hex))
 }
 
 /** Whether a stage is open: it fills, bakes or is held. */
@@ -400,12 +404,6 @@ export function turnWindowMs(context: RolloutContext, stage: number): number {
   const { policy, rules } = context.facts.rollout
   const bakeMs = stageAt(context, stage)?.bakeMs ?? checkpointMs(context, checkpoint.success)
   return rules.hasBriefTurns ? immediateTimes.spreadMs : (bakeMs * policy.plan.jitter) / 1_000
-}
-
-/** A subset of reports can mislead, so a halt needs synced and nearly complete evidence. */
-export function isHaltConfirmed(context: RolloutContext, run: Run, crossedMs: number): boolean {
-  const isOver = context.wakeup.reached(crossedMs + context.facts.rollout.policy.gate.settleMs)
-  return isOver && isSettled(context, crossedMs) && isCovered(context, run)
 }
 
 /** Stages with at most this many canaries halt at the second failure. */

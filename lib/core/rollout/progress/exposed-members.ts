@@ -4,11 +4,10 @@ import { rulesOf } from '../../evidence/modes.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { hasPassed, isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
-import { vouches } from '../outcome/proof.ts'
 import { acceptanceMs, dateOf } from '../state/accepted-failures.ts'
 import { livenessOf } from '../state/liveness.ts'
 import type { Run } from '../state/memory.ts'
-import { canariesOf, reportDueMs, type RolloutContext } from './context.ts'
+import { reportDueMs, tallyOf, type RolloutContext } from './context.ts'
 
 /** Members that enrol within this time of each other took their turns together. */
 export const togetherMs = MINUTE
@@ -25,8 +24,8 @@ function limitsExposure(context: RolloutContext): boolean {
 /** No time ends the count. The pool drops the reports of revoked members, and all at a resume. */
 export function exposedMembers(context: RolloutContext, run: Run): readonly Reporter[] {
   if (!limitsExposure(context)) return []
-  const canaries = canariesOf(context)
-  const provenMs = Math.max(...canaries.filter(vouches).map(({ receivedMs }) => receivedMs))
+  const { canaries, vouching } = tallyOf(context)
+  const provenMs = Math.max(...vouching.map(({ receivedMs }) => receivedMs))
   const isQueue = context.facts.rollout.rules.turnBy === 'queue'
   return canaries.filter((node) => {
     if (hasPassed(node) || run.departed?.includes(node.hex) || isAccepted(context, node))

@@ -2,23 +2,27 @@
 import { equal, toHex } from '../../base/bytes.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
-import { isAtLimit, type Exposure } from '../../grounds/switch-rule.ts'
-import { vouches } from '../outcome/proof.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import type { Run } from '../state/memory.ts'
 import { findBrokenNodes } from './broken-nodes.ts'
-import { canariesOf, isActive, type RolloutContext } from './context.ts'
+import { isActive, tallyOf, type RolloutContext } from './context.ts'
 import { exposedMembers, runsRelease, togetherMs } from './exposed-members.ts'
 import { smallPlanProgress } from './small-plan-progress.ts'
 import { namedNodes } from '../state/node-names.ts'
 import type { Wait } from '../state/wait.ts'
+import {
+  firstUnpassedStage,
+  placesLeft,
+  type Exposure,
+  type UnpassedStep
+} from '../../grounds/tally.ts'
 
 /** What this member would add to if it started the release in `stage`. Null if no limit applies. */
 export function exposureOf(context: RolloutContext, run: Run, stage: number): Exposure | null {
   const { input, facts } = context
   const { nodeKey } = input.self
-  const own = canariesOf(context).find(({ key }) => equal(key, nodeKey))
+  const own = tallyOf(context).canaries.find(({ key }) => equal(key, nodeKey))
   const ahead = exposedMembers(context, run).filter((node) => !isBehind(context, node, own))
   if (ahead.length === 0) return null
   // Staying on a broken release is no safer.
@@ -38,7 +42,7 @@ export function membersAtLimit(context: RolloutContext, run: Run): readonly Repo
     if (waiting.length === 0 || inFlight.length + retrying.length > 0) return []
   }
   const { members, stageSize } = unpassedStage(context, run, exposed, run.stage)
-  return isAtLimit({ members: members.length, stageSize }) ? members : []
+  return placesLeft({ members: members.length, stageSize }) <= 0 ? members : []
 }
 
 export function exposureWait(context: RolloutContext, run: Run): Wait | null {
@@ -57,36 +61,21 @@ function isBehind(context: RolloutContext, node: Reporter, own: Reporter | undef
   return laterMs === 0 ? node.hex > own.hex : laterMs > 0 && laterMs < togetherMs
 }
 
-interface Stage {
-  readonly members: readonly Reporter[]
-  readonly stageSize: number
-}
-
-/**
- * The first stage that has yet to pass, as a member of `stage` finds it. In a queue that is the
- * current step. The draw decides a stage's size, so all of its own members may start.
- */
+/** The first step that has yet to pass, as a member of `stage` finds it. */
 function unpassedStage(
   context: RolloutContext,
   run: Run,
   exposed: readonly Reporter[],
   stage: number
-): Stage {
+): UnpassedStep {
   const { rollout, widenTo } = context.facts
+  const { vouching } = tallyOf(context)
   if (rollout.rules.turnBy === 'queue')
     return { members: exposed, stageSize: smallPlanProgress(context, run).stepSize }
-  const isHealthy = (node: Reporter): boolean => !wasBroken(rollout, node)
-  const passed = canariesOf(context).filter(vouches)
   // A hotfix has one node go first, and then all others.
   if (rollout.rules.turnBy === 'half')
-    return { members: exposed, stageSize: passed.length > 0 ? Infinity : 1 }
-  const [healthy, passes] = [exposed.filter(isHealthy), passed.filter(isHealthy)]
-  const last = Math.max(0, ...passes.map((node) => node.stage))
-  const countIn = (nodes: readonly Reporter[]): number =>
-    nodes.filter((node) => node.stage === last).length
-  const hasLastPassed = countIn(passes) >= countIn(healthy)
-  const members = healthy.filter((node) => node.stage >= last + Number(hasLastPassed))
-  const first = Math.max(widenTo, Math.min(...members.map((node) => node.stage)))
-  const size = members.filter((node) => node.stage <= first).length
-  return { members, stageSize: stage <= first ? Infinity : size }
+    return { members: exposed, stageSize: vouching.length > 0 ? Infinity : 1 }
+  const isHealthy = (node: Reporter): boolean => !wasBroken(rollout, node)
+  const healthy = { vouching: vouching.filter(isHealthy), exposed: exposed.filter(isHealthy) }
+  return firstUnpassedStage(healthy, stage, widenTo)
 }

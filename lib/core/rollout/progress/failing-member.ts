@@ -2,7 +2,7 @@
 import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import { hasSucceeded, isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
-import { canariesOf, isActive, type RolloutContext } from './context.ts'
+import { isActive, tallyOf, type RolloutContext } from './context.ts'
 import { isResourceHoldOverridden, resourceHolders, findingWait } from './resource-hold.ts'
 import { includesId } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
@@ -42,8 +42,10 @@ function precedesFailure(context: RolloutContext, run: Run): boolean {
     const record = input.pool.presence.get(hex)
     return record && facts.hex.startsWith(record.running) ? record.heardMs : Infinity
   }
-  const earlier = canariesOf(context)
-    .filter(({ key, receivedMs }) => receivedMs < failedMs && !equal(key, input.self.nodeKey))
+  const earlier = tallyOf(context)
+    .canaries.filter(
+      ({ key, receivedMs }) => receivedMs < failedMs && !equal(key, input.self.nodeKey)
+    )
     .filter((canary) => !isWithdrawn(canary) || seenRunningMs(canary) < Infinity)
   if (earlier.length === 0) return false
   if (!wakeup.reached(failedMs + noticeMs)) return true

@@ -1,6 +1,6 @@
 /** How a node's canary analysis affects its reports and its turn. */
 import { equal } from '../../base/bytes.ts'
-import { type RolloutContext, canariesOf } from './context.ts'
+import { tallyOf, type RolloutContext } from './context.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import type { AnalysisState } from '../analysis/types.ts'
 import { includesId } from '../state/input.ts'
@@ -88,8 +88,10 @@ export function awaitsAnalyses(context: RolloutContext, stage: number): boolean 
   const { policy } = facts.rollout
   if (!rulesOf(context).trustsMeasurements) return false
   const dueMs = analysisSettings(policy).extendedMs + policy.time.reportMs
-  return canariesOf(context)
-    .filter((reporter) => reporter.stage === stage && reporter.result.age === reportSeq.enrolment)
+  return tallyOf(context)
+    .canaries.filter(
+      (reporter) => reporter.stage === stage && reporter.result.age === reportSeq.enrolment
+    )
     .some(({ receivedMs }) => requiresData(context) || !wakeup.reached(receivedMs + dueMs))
 }
 

@@ -1,11 +1,6 @@
 /** Tells when the results of other nodes make further waiting unnecessary. */
 import type { Precedent } from '../analysis/analysis.ts'
-import {
-  hasAbstained,
-  hasSucceeded,
-  isWithdrawn,
-  type Reporter
-} from '../../evidence/reports/reporter.ts'
+import { hasAbstained, hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
@@ -14,6 +9,7 @@ import { isBriefBake } from '../plan/duration.ts'
 import { stageAt, type RolloutContext } from './context.ts'
 import { stageCounts } from './presence.ts'
 import { networkRules, rulesOf } from '../../evidence/modes.ts'
+import { countResults } from '../../grounds/tally.ts'
 
 /** What the fleet has reported about a release. In an open network a success may be forged. */
 export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
@@ -37,9 +33,9 @@ export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
 function healthyCanaries(pool: DecideInput['pool'], hex: string): readonly Reporter[] | null {
   const rollout = pool.rollout(hex)
   if (!rollout || !pool.aggregate(hex).strata.some((one) => wasBroken(rollout, one))) return null
-  const healthy = pool
-    .reporters(hex)
-    .filter((node) => node.arm === 'canary' && !isWithdrawn(node) && !wasBroken(rollout, node))
+  const healthy = countResults(pool.reporters(hex)).active.filter(
+    (node) => !wasBroken(rollout, node)
+  )
   return healthy.length > 0 ? healthy : null
 }
 

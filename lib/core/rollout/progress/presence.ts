@@ -1,9 +1,9 @@
 /** Tells which members of the census are online, and so worth waiting for. */
 import type { CensusMember } from '../../evidence/census/census-set.ts'
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { type Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../state/memory.ts'
 import { channelMembers } from '../state/channel-members.ts'
-import { stageAt, type RolloutContext, canariesOf } from './context.ts'
+import { stageAt, tallyOf, type RolloutContext } from './context.ts'
 import { assignedNodes, isCensusExact } from './stage-size.ts'
 import { hasMajority, isCensusOver, isGone, isOffline, livenessOf } from '../state/liveness.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
@@ -38,7 +38,7 @@ export function nodesYetToUpgrade(
 ): readonly CensusMember[] | null {
   const assigned = assignedNodes(context.input, context.facts.rollout, stage)
   if (assigned === null) return null
-  const enrolled = new Set(canariesOf(context).map(({ hex }) => hex))
+  const enrolled = new Set(tallyOf(context).canaries.map(({ hex }) => hex))
   return assigned.filter(({ hex }) => !enrolled.has(hex))
 }
 
@@ -50,20 +50,16 @@ export function isFirstNodeExpected(context: RolloutContext, run: Run): boolean 
 }
 
 /** The nodes of the current stage that have withdrawn. */
-export function withdrawnNodes({ input, facts }: RolloutContext, run: Run): readonly Reporter[] {
-  return input.pool
-    .reporters(facts.hex)
-    .filter((reporter) => reporter.stage === run.stage && isWithdrawn(reporter))
+export function withdrawnNodes(context: RolloutContext, run: Run): readonly Reporter[] {
+  return tallyOf(context).withdrawn.filter(({ stage }) => stage === run.stage)
 }
 
 /** The canaries of the current stage that have yet to report the last checkpoint of its bake. */
 export function stillBaking(context: RolloutContext, run: Run): readonly Reporter[] {
   const lastSeq = checkpointsInBake(context.facts.rollout, stageAt(context, run.stage)?.bakeMs ?? 0)
-  return canariesOf(context)
-    .filter(
-      ({ stage, result }) => stage === run.stage && result.kind !== 'failed' && result.age < lastSeq
-    )
-    .filter((reporter) => !isWithdrawn(reporter))
+  return tallyOf(context).active.filter(
+    ({ stage, result }) => stage === run.stage && result.kind !== 'failed' && result.age < lastSeq
+  )
 }
 
 /** The nodes of the current stage that left or vanished before they had a result. */

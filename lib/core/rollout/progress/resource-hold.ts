@@ -3,7 +3,7 @@
  * other members of their group have failed.
  */
 import type { Reporter } from '../../evidence/reports/reporter.ts'
-import { type RolloutContext, canariesOf } from './context.ts'
+import { tallyOf, type RolloutContext } from './context.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { namedNodes } from '../state/node-names.ts'
 import type { Wait } from '../state/wait.ts'
@@ -29,9 +29,9 @@ export function resourceHolders(context: RolloutContext): readonly Reporter[] {
   const { held, n } = pool.aggregate(hex)
   const { trustsMeasurements, holdsForSigners } = rulesOf(context)
   if (held === 0 || !(trustsMeasurements || holdsForSigners)) return []
-  const holders = canariesOf(context)
-    .filter(({ result, conflict }) => !conflict && result.kind === 'doubt')
-    .filter(({ stage }) => !isResourceHoldOverridden(context, stage))
+  const holders = tallyOf(context).doubts.filter(
+    ({ conflict, stage }) => !conflict && !isResourceHoldOverridden(context, stage)
+  )
   return holders.length > Math.floor(n / 100) ? holders : []
 }
 

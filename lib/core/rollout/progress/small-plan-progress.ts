@@ -15,7 +15,6 @@ import { doBrokenMembersGoFirst, runningNode } from './broken-members.ts'
 import { findBrokenNodes, runsNamedRelease } from './broken-nodes.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import { exposedMembers } from './exposed-members.ts'
-import { replacementsMax } from '../../grounds/switch-rule.ts'
 import { requiresData } from './own-analysis.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import type { Run } from '../state/memory.ts'
@@ -31,6 +30,7 @@ import { networkRules } from '../../evidence/modes.ts'
 import { MINUTE } from '../../base/units.ts'
 import { responsibilitiesOf } from './responsibility.ts'
 import { isWaived } from '../state/accepted-failures.ts'
+import { placesLeft } from '../../grounds/tally.ts'
 
 /**
  * A node may miss its turn only because its group made it wait. It stays ahead of the nodes with the
@@ -51,8 +51,6 @@ export interface SmallPlanProgress extends Readonly<Record<ReporterState, readon
   readonly ready: readonly CensusMember[]
   /** Those of `waiting` that completion waits for: online, able to upgrade and not held. */
   readonly required: readonly CensusMember[]
-  /** Failed attempts across the whole rollout. */
-  readonly tries: number
   /** How many waiting nodes may start now. */
   readonly free: number
   /** How many nodes the successes so far allow at a time. */
@@ -72,14 +70,9 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
     withdrawn: [],
     gone: []
   }
-  let tries = 0
   for (const reporter of reporters) {
     const state = stateOf(context, run, reporter)
     const isExcused = isWaived(input, facts, reporter)
-    // A node that has passed its retry keeps reporting, so its failure cannot be dated.
-    const isOvercome =
-      hasSucceeded(reporter) && !networkRules(input.pool).reportsCanHalt && facts.widenTo > 0
-    if (!isExcused && !isOvercome) tries += reporter.result.failures
     if (!reporter.conflict) lists[isExcused && blocking.has(state) ? 'gone' : state].push(reporter)
   }
   const { broken, ...queue } = queueOf(context, run, reporters, lists.inFlight)
@@ -93,8 +86,9 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
   // Nodes that start together do not see each other, so the queue keeps to the switch rule's limit.
   const exposed = exposedMembers(context, run).length
   const exempt = waiting.findIndex((member) => !broken.has(member))
-  const room = exempt < 0 ? Infinity : Math.max(exempt, stepSize + replacementsMax - exposed)
-  return { ...lists, ...queue, tries, stepSize, free: Math.min(free, limit, room) }
+  const room =
+    exempt < 0 ? Infinity : Math.max(exempt, placesLeft({ members: exposed, stageSize: stepSize }))
+  return { ...lists, ...queue, stepSize, free: Math.min(free, limit, room) }
 }
 
 /**

@@ -8,14 +8,13 @@ import type { OwnUpgrade } from '../state/input.ts'
 import { type OwnEnrolment, isUnderWay, type Run } from '../state/memory.ts'
 import {
   checkpointMs,
-  reportDueMs,
-  type RolloutContext,
   isFailFastStage,
-  canariesOf
+  reportDueMs,
+  tallyOf,
+  type RolloutContext
 } from '../progress/context.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { countOnlineNodes } from '../progress/presence.ts'
-import { hasSucceeded } from '../../evidence/reports/reporter.ts'
 
 /** Long enough for an early failure to outlast the default `badFor`, or for a slow crash. */
 export const firstInstallProvenMs = 30 * SECOND
@@ -137,6 +136,6 @@ export function reportedTries(
   const isFirst =
     upgrade.cause === 'migration' &&
     runsReleaseCommand(context.facts.rollout.policy) &&
-    !canariesOf(context).some(hasSucceeded)
+    tallyOf(context).succeeded.length === 0
   return Math.max(isFirst || hasRetried ? 2 : 1, upgrade.tries)
 }

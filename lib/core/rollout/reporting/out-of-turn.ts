@@ -1,11 +1,10 @@
 /** The reports of a member that has started a release outside the order, as after `apply --now`. */
 import { equal, toHex } from '../../base/bytes.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
-import { vouches } from '../outcome/proof.ts'
 import { runningNode } from '../progress/broken-members.ts'
 import {
-  canariesOf,
   isActive,
+  tallyOf,
   type RolloutContext,
   type RolloutPosition
 } from '../progress/context.ts'
@@ -32,7 +31,7 @@ export function enrolOutOfTurn(
   const own = canaryEnrolment(run)
   const isEnrolled = own !== undefined && (own.isReporter || !own.isFinished || own.isOutOfTurn)
   if (isEnrolled || position.member === null || !isActive(run)) return null
-  if (!hasUpgraded(context) || canariesOf(context).some(vouches) || isTurnLeft(context, run))
+  if (!hasUpgraded(context) || tallyOf(context).vouching.length > 0 || isTurnLeft(context, run))
     return null
   const { stagePlan, rules } = context.facts.rollout
   const stage = rules.hasStages ? (position.stage ?? stagePlan.list.length) : run.stage

@@ -16,9 +16,9 @@ import { isRollbackRelease } from '../plan/rollback-release.ts'
 import { restartsBaseline } from './baseline-restart.ts'
 import {
   checkpointMs,
+  tallyOf,
   type RolloutContext,
-  type RolloutPosition,
-  canariesOf
+  type RolloutPosition
 } from '../progress/context.ts'
 import { runsNewerRelease } from '../outcome/release-queue.ts'
 import type { OwnUpgrade } from '../state/input.ts'
@@ -281,13 +281,9 @@ function failedUpgradeOutcome(
     return hasLastingHostFault(context) ? recordFailure(context, enrolled, failure) : null
   }
   const ownKey = toHex(input.self.nodeKey)
-  // Baseline nodes run the old version, so their failures confirm nothing.
-  const others = canariesOf(context).reduce(
-    (sum, { hex, result }) => (hex === ownKey ? sum : sum + result.failures),
-    0
-  )
+  const isOnlyFailure = tallyOf(context).everFailed.every(({ hex }) => hex === ownKey)
   const memory = { failedMs: input.nowMs, failedTries: tries }
-  const mayGoOn = others === 0 || facts.rollout.rules.retriesAfterOthersFailed
+  const mayGoOn = isOnlyFailure || facts.rollout.rules.retriesAfterOthersFailed
   const isFirst =
     tries === 1 && mayGoOn && enrolled.seq === reportSeq.enrolment && allowsRetry(context, run)
   if (isFirst) {

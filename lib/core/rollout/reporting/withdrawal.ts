@@ -3,7 +3,7 @@ import { equal } from '../../base/bytes.ts'
 import { hasPassed, type Reporter } from '../../evidence/reports/reporter.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
 import { isTooNew } from '../eligibility/min-age.ts'
-import { canariesOf, type RolloutContext } from '../progress/context.ts'
+import { tallyOf, type RolloutContext } from '../progress/context.ts'
 import { firstPlaceBlock } from '../progress/first-place.ts'
 import { hasWithdrawn } from '../progress/own-attempt.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
@@ -33,7 +33,7 @@ export function mayBeDamaged(context: RolloutContext): boolean {
   )
   const isOtherUnpassed = (node: Reporter): boolean =>
     !equal(node.key, input.self.nodeKey) && !hasPassed(node)
-  return isWorse && canariesOf(context).some(isOtherUnpassed)
+  return isWorse && tallyOf(context).canaries.some(isOtherUnpassed)
 }
 
 /**

@@ -1,25 +1,43 @@
-/** Advances a rollout's state machine from local evidence or from the fleet's verdicts. */
-import type { RolloutContext } from '../progress/context.ts'
+/** The state machine of a rollout. Plans differ in their steps, and all begin, pause and halt alike. */
+import {
+  isActive,
+  isSuspended,
+  mayStart,
+  type RolloutContext,
+  type Steps
+} from '../progress/context.ts'
 import { noteDepartures } from '../progress/exposed-members.ts'
-import { stepSmall } from './small-plan.ts'
-import { stepStaged } from './staged-plan.ts'
 import type { Run } from '../state/memory.ts'
+import { beginHalt, confirmHalt } from './halt.ts'
 import { stepIntermittent } from './intermittent-plan.ts'
-import { rulesOf } from '../../evidence/modes.ts'
+import { smallPlan } from './small-plan.ts'
+import { stagedPlan } from './staged-plan.ts'
+import { applySuspension } from './suspension.ts'
 
-/** Enough steps for a node that was offline to catch up through all stages. */
-const stepsMax = 256
+/** Enough transitions for a node that was offline to catch up through all stages. */
+const transitionsMax = 256
 
-/** Steps the run until it stops changing. */
+/** Advances the run until it stops changing. */
 export function advanceRun(context: RolloutContext, run: Run): Run {
-  const { progress } = rulesOf(context)
-  if (progress === 'by-reports') return stepIntermittent(context, run)
-  const step = progress === 'by-node' ? stepSmall : stepStaged
+  const { rules } = context.facts.rollout
+  if (rules.progress === 'by-reports') return stepIntermittent(context, run)
+  const steps = rules.hasStages ? stagedPlan : smallPlan
   let current = noteDepartures(context, run)
-  for (let i = 0; i < stepsMax; i++) {
-    const next = step(context, current)
+  for (let i = 0; i < transitionsMax; i++) {
+    const next = transition(context, current, steps)
     if (next === current) return current
     current = next
   }
   return current
+}
+
+function transition(context: RolloutContext, run: Run, steps: Steps): Run {
+  if (run.phase === 'waiting')
+    return !isSuspended(context) && mayStart(context, run) ? steps.begin(context, run) : run
+  if (run.phase === 'shadow') return steps.advance(context, run)
+  if (run.phase === 'pending-halt') return confirmHalt(context, run)
+  if (run.phase === 'stalled') return beginHalt(context, run) ?? steps.leaveStall(context, run)
+  if (!isActive(run)) return run
+  const current = applySuspension(context, run)
+  return beginHalt(context, current) ?? steps.advance(context, current)
 }

@@ -1,5 +1,5 @@
 /** Determines which nodes a rollout waits for, and whether a newer release should wait with it. */
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { type Reporter } from '../../evidence/reports/reporter.ts'
 import { networkRules } from '../../evidence/modes.ts'
 import { equal } from '../../base/bytes.ts'
 import { HOUR } from '../../base/units.ts'
@@ -8,12 +8,12 @@ import type { Run } from '../state/memory.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import {
   checkpointMs,
-  reportDueMs,
+  isActive,
   isSettled,
   isSuspended,
-  type RolloutContext,
-  canariesOf,
-  isActive
+  reportDueMs,
+  tallyOf,
+  type RolloutContext
 } from '../progress/context.ts'
 import { mirrorWait, skipsAtMirror } from '../progress/mirror-only.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
@@ -72,15 +72,14 @@ export function yieldsTo(
   if (run.phase === 'shadow')
     return hasFailedShadow || (!run.suspension && isShadowOverdue(context, run))
   if (!isActive(run)) return false
-  const canaries = canariesOf(context)
-  const failures = canaries.filter(({ result }) => result.failures > 0)
+  const { canaries, active, everFailed } = tallyOf(context)
   // Peers may have moved on before a retry succeeded.
   const hasBegun = queued.some(({ hex }) => input.pool.aggregate(hex).n > 0)
-  const hasFailed = failures.some(
+  const hasFailed = everFailed.some(
     ({ result }) => hasBegun || result.kind === 'failed' || result.age < reportSeq.success
   )
   if ((hasFailed && isFailureRare) || (hasFailedShadow && run.staged.solo)) return true
-  if (canaries.length > 0 && canaries.every(isWithdrawn)) return true
+  if (canaries.length > 0 && active.length === 0) return true
   if (run.suspension) return false
   if (followsPeerAhead(context, run, queued)) return true
   const isOut = (node: Reporter): boolean =>
@@ -119,7 +118,7 @@ function followsPeerAhead(
   const isOverdue = (canary: Reporter): boolean =>
     canary.result.age === reportSeq.enrolment &&
     reportedMs(canary, trustState.network) + reportDueMs(context, checkpoint.success) < nowMs
-  const canaries = canariesOf(context)
+  const { canaries } = tallyOf(context)
   return run.phase === 'hold' || canaries.length === 0 || canaries.some(isOverdue)
 }
 
@@ -142,7 +141,7 @@ function knowsReports({ input: { network }, wakeup }: RolloutContext, { seenMs }
 }
 
 function isUntouched(context: RolloutContext, run: Run): boolean {
-  return canariesOf(context).length === 0 && isSettled(context, run.seenMs)
+  return tallyOf(context).canaries.length === 0 && isSettled(context, run.seenMs)
 }
 
 /** Whether this node has no peer to sync with, and a queued release is planned for it alone. */

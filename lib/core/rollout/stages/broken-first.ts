@@ -7,16 +7,11 @@ import { drawPosition } from '../../evidence/draws.ts'
 import { stageLag } from '../../evidence/rollouts.ts'
 import { stageOf } from '../../evidence/stage-plan.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
-import {
-  activeCanaries,
-  doBrokenMembersGoFirst,
-  pendingMembers,
-  runningNode
-} from '../progress/broken-members.ts'
+import { doBrokenMembersGoFirst, pendingMembers, runningNode } from '../progress/broken-members.ts'
 import { badReleasesBefore, helpsNodesOf } from '../progress/broken-nodes.ts'
 import { keepsTurn } from '../progress/own-attempt.ts'
 import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
-import type { RolloutContext, RolloutPosition } from '../progress/context.ts'
+import { tallyOf, type RolloutContext, type RolloutPosition } from '../progress/context.ts'
 import { channelMembers } from '../state/channel-members.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { brokenShare, canariesMax, isTurnOverdue, soloProgress } from './solo-canary.ts'
@@ -35,7 +30,7 @@ function choosesSoloCanary(context: RolloutContext): boolean {
 /** A stage that opens by itself begins with a solo canary while only broken or abstaining nodes have passed. */
 export function withHealthyCanary(context: RolloutContext, run: Run): Run {
   if (run.stage <= context.facts.widenTo) return run
-  const baked = activeCanaries(context).filter(hasSucceeded)
+  const baked = tallyOf(context).succeeded
   const haveAbstained = baked.length > 0 && baked.every(hasAbstained)
   const isDue = haveAbstained || (choosesSoloCanary(context) && lacksHealthyPass(context))
   return isDue ? withStaged(run, { solo: true }) : run
@@ -60,7 +55,7 @@ export function waitForBrokenCanary(context: RolloutContext, run: Run): Run {
 function lacksHealthyPass(context: RolloutContext): boolean {
   const { input, facts } = context
   if (!hasBrokenCanaries(input.pool, facts.rollout)) return false
-  return !activeCanaries(context).some(
+  return !tallyOf(context).active.some(
     (node) => !wasBroken(facts.rollout, node) && hasSucceeded(node)
   )
 }
@@ -68,7 +63,7 @@ function lacksHealthyPass(context: RolloutContext): boolean {
 function isBrokenCanaryExpected(context: RolloutContext, run: Run): boolean {
   const { rollout } = context.facts
   if (run.stage !== 1 || !choosesSoloCanary(context)) return false
-  if (activeCanaries(context).some((node) => hasSucceeded(node) || !wasBroken(rollout, node)))
+  if (tallyOf(context).active.some((node) => hasSucceeded(node) || !wasBroken(rollout, node)))
     return false
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
   if (isUnderWay) return true
@@ -106,8 +101,7 @@ export function earlyStageOf(
   if (run.staged.awaitsBroken === true) return position.stage === null ? null : 1
   // A canary must be able to retry.
   if (keepsTurn(context, run)) return 1
-  if (!activeCanaries(context).some(hasSucceeded) || !doBrokenMembersGoFirst(context, run))
-    return null
+  if (tallyOf(context).succeeded.length === 0 || !doBrokenMembersGoFirst(context, run)) return null
   const u = BigInt(Math.floor(Number(position.u) * brokenShare(context)))
   return stageOf(rollout.stagePlan, { u, population: 0, lag: position.lag })
 }

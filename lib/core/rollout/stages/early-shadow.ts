@@ -8,6 +8,7 @@ import type { RolloutContext } from '../progress/context.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import type { Run } from '../state/memory.ts'
 import { smallPlanWaits } from './small-plan.ts'
+import { unacceptedAttempts } from '../state/accepted-failures.ts'
 
 /**
  * Only the nodes of the next step take part, and only once another node has passed its shadow run.
@@ -18,9 +19,10 @@ export function isEarlyShadowDue(context: RolloutContext, run: Run): boolean {
   const { policy, rules } = facts.rollout
   if (!rules.shadowsEarly || input.node.needsShadow !== true || run.phase !== 'filling')
     return false
-  const { waiting, free, good, inFlight, tries } = smallPlanProgress(context, run)
+  const { waiting, free, good, inFlight } = smallPlanProgress(context, run)
   const index = waiting.findIndex(({ key }) => equal(key, input.self.nodeKey))
-  if (index < 0 || tries > 0 || smallPlanWaits(context, run).length > 0) return false
+  if (index < 0 || unacceptedAttempts(input, facts) > 0) return false
+  if (smallPlanWaits(context, run).length > 0) return false
   const { presence } = input.pool
   // A node that sends no presence records is not waited for.
   const serving = inFlight.filter(({ hex }) =>

@@ -4,9 +4,8 @@ import { exceedsStop, stopsOf } from '../plan/gate-extensions.ts'
 import type { Run } from '../state/memory.ts'
 import { isSafeByMeasurement, mayEndBakeEarly } from '../progress/pace.ts'
 import { soloStall } from './solo-canary.ts'
-import { armsAt, stageAt, type RolloutContext, canariesOf } from '../progress/context.ts'
+import { armsAt, stageAt, tallyOf, type RolloutContext } from '../progress/context.ts'
 import type { Aggregate } from '../../evidence/reports/aggregator.ts'
-import { hasPassed } from '../../evidence/reports/reporter.ts'
 import { stageCounts, withdrawnNodes } from '../progress/presence.ts'
 import { hasMajority, isOffline } from '../state/liveness.ts'
 import { lostCanaries } from './lost-canaries.ts'
@@ -18,6 +17,7 @@ import { hasOpenHoldEnded, isHeldForSigners, renewedFailures } from './open-hold
 import { rulesOf } from '../../evidence/modes.ts'
 import { namedNodes } from '../state/node-names.ts'
 import type { Wait } from '../state/wait.ts'
+import { quotaOf } from '../../grounds/tally.ts'
 
 /** What blocks the next stage, while nodes of the current stage may still upgrade. */
 export function missingEvidence(context: RolloutContext, run: Run): readonly Wait[] {
@@ -43,11 +43,11 @@ export function missingEvidence(context: RolloutContext, run: Run): readonly Wai
   const isHoldExpired = isOpenHoldOver(context, run)
   const { canariesDone: done = 0, canaries = run.staged.enrolledAtBake } =
     aggregate.stages[run.stage] ?? {}
-  // Require 90 % of the nodes that were enrolled when the bake began and have not withdrawn.
+  // The quota is of the nodes that were enrolled when the bake began and have not withdrawn.
   const withdrawn = canaries < run.staged.enrolledAtBake ? withdrawnNodes(context, run).length : 0
   const present = stageCounts(context, run)?.canaries ?? Infinity
   const expected = Math.min(run.staged.enrolledAtBake - withdrawn, present)
-  const need = Math.ceil((expected * 9) / 10)
+  const need = quotaOf(rollout.rules, expected)
   // Nodes on a broken release never wait for proof: staying is no safer.
   const needsProof = planned?.population !== 1 && !isHoldExpired
   const needsSuccess = next === undefined || (needsProof && aggregate.failed > 0)
@@ -93,7 +93,7 @@ export function awaitsOlderNode(context: RolloutContext, run: Run): boolean {
   const isOlder = ({ key }: { readonly key: Bytes }): boolean =>
     (input.pool.memberOf(key)?.issuedMs ?? Infinity) < rollout.reportersBeforeMs
 
-  if (canariesOf(context).filter(isOlder).some(hasPassed)) return false
+  if (tallyOf(context).passed.some(isOlder)) return false
   const candidates = assignedNodes(input, rollout, run.stage) ?? channelMembers(input, rollout)
   return candidates.some(
     (node) => isOlder(node) && !node.heldBack && !isOffline(context, run, node)

@@ -5,7 +5,7 @@ import { PPM } from '../../base/units.ts'
 import { jitterDraw, type U64 } from '../../evidence/draws.ts'
 import type { Aggregate } from '../../evidence/reports/aggregator.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
-import { canariesOf, checkpointMs, type RolloutContext } from '../progress/context.ts'
+import { checkpointMs, tallyOf, type RolloutContext } from '../progress/context.ts'
 import { canaryEnrolment, hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
 import type { Run } from '../state/memory.ts'
 import { renewedFailures } from './open-hold.ts'
@@ -53,7 +53,7 @@ function lastSwitched(context: RolloutContext, stage: number): Switched | null {
   const aggregate = context.input.pool.aggregate(context.facts.hex)
   const byStage = cached(cache, aggregate, () => new Map())
   return cached(byStage, stage, () => {
-    const canaries = canariesOf(context).filter((reporter) => reporter.stage === stage)
+    const canaries = tallyOf(context).canaries.filter((reporter) => reporter.stage === stage)
     if (canaries.length === 0) return null
     const delays = canaries.map(({ key }) => delayOf(context, stage, key))
     return {

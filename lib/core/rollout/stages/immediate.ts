@@ -5,11 +5,12 @@
  */
 import { SECOND, MINUTE } from '../../base/units.ts'
 import { rankSpace, type U64 } from '../../evidence/draws.ts'
-import { hasSucceeded, isWithdrawn } from '../../evidence/reports/reporter.ts'
+import { hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../state/memory.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
-import { canariesOf, isSettled, turnMs, type RolloutContext } from '../progress/context.ts'
+import { isSettled, tallyOf, turnMs, type RolloutContext } from '../progress/context.ts'
 import { isGone, livenessOf } from '../state/liveness.ts'
+import { quotaOf } from '../../grounds/tally.ts'
 
 /** The second half waits no longer than this for a first half that neither succeeds nor fails. */
 const firstHalfMaxMs = 5 * MINUTE
@@ -37,12 +38,12 @@ export function hasImmediateSucceeded(context: RolloutContext, run: Run): boolea
   if (run.staged.solo || run.suspension || !context.wakeup.reached(endMs)) return false
   const canaries = presentCanaries(context, run)
   const succeeded = canaries.filter(hasSucceeded).length
-  return succeeded > 0 && 10 * succeeded >= 9 * canaries.length && isSettled(context, endMs)
+  const quota = Math.max(1, quotaOf(context.facts.rollout.rules, canaries.length))
+  return succeeded >= quota && isSettled(context, endMs)
 }
 
-function presentCanaries(context: RolloutContext, run: Run): ReturnType<typeof canariesOf> {
-  return canariesOf(context).filter(
-    (node) =>
-      !isWithdrawn(node) && (node.result.failures > 0 || !isGone(livenessOf(context, run, node)))
+function presentCanaries(context: RolloutContext, run: Run): readonly Reporter[] {
+  return tallyOf(context).active.filter(
+    (node) => node.result.failures > 0 || !isGone(livenessOf(context, run, node))
   )
 }

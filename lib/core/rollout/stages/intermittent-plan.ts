@@ -17,7 +17,6 @@ import {
 import {
   intermittentProgress,
   placesOf,
-  type Canary,
   type IntermittentProgress
 } from '../outcome/intermittent-progress.ts'
 import { completeRun } from '../outcome/proof.ts'
@@ -25,6 +24,8 @@ import { wasBroken } from '../state/broken-reporters.ts'
 import { applySuspension } from './suspension.ts'
 import type { Wait } from '../state/wait.ts'
 import { hasClaimedPlace } from '../progress/own-attempt.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { reportedMs } from '../state/accepted-failures.ts'
 
 /** An installation that has no result by then may never run again, and another takes its place. */
 const abandonedMs = 2 * DAY
@@ -81,16 +82,22 @@ function mayInstall(
   if (position.member === null) return own.stage < stage.stage
 
   const ownKey = toHex(input.self.nodeKey)
-  const self = canaries.find(({ node }) => node.hex === ownKey)
-  if (self !== undefined && self.result !== 'pending') return true
+  const self = canaries.find(({ hex }) => hex === ownKey)
+  if (self !== undefined && hasResult(self)) return true
   // Broken installations have as many places again, so that they keep no healthy one from its trial.
   const isBroken = wasBroken(facts.rollout, position)
   const others = canaries.filter(
-    (other) => other !== self && wasBroken(facts.rollout, other.node) === isBroken
+    (other) => other !== self && wasBroken(facts.rollout, other) === isBroken
   )
-  const ahead = others.filter((other) => self === undefined || isAhead(other, self))
+  const signedMs = (node: Reporter): number => reportedMs(node, input.trustState.network)
+  const ahead = others.filter(
+    (other) =>
+      self === undefined ||
+      hasResult(other) ||
+      (signedMs(other) - signedMs(self) || byRank(other, self)) < 0
+  )
   const taken = ahead.filter(
-    ({ result, signedMs }) => result !== 'pending' || !wakeup.reached(signedMs + abandonedMs)
+    (other) => hasResult(other) || !wakeup.reached(signedMs(other) + abandonedMs)
   )
   const places = placesOf(facts, stage)
   const hasRoom = (limit: number): boolean => taken.length < limit && ahead.length < 2 * limit
@@ -101,18 +108,13 @@ function mayInstall(
   return isDrawOver && counts && hasRoom(Math.min(places, stage.maxCanaries / 2))
 }
 
-function isAhead(other: Canary, self: Canary): boolean {
-  if (other.result !== 'pending') return true
-  return (other.signedMs - self.signedMs || byRank(other.node, self.node)) < 0
-}
-
 /** The results that hold the rollout, or none. */
 export function intermittentHold(context: RolloutContext): readonly Wait[] {
   const { input, facts } = context
   const { phase, doubts, canaries } = intermittentProgress(input, facts)
   if (phase !== 'hold') return []
-  const failed = doubts.filter(({ result }) => result === 'failed').length
-  const of = canaries.filter(({ result }) => result !== 'pending').length
+  const failed = doubts.filter(({ result }) => result.kind !== 'doubt').length
+  const of = canaries.filter(hasResult).length
   return [{ kind: 'bad-results', failed, worse: doubts.length - failed, of }]
 }
 
@@ -132,4 +134,8 @@ export function intermittentStall({ input, facts, wakeup }: RolloutContext): Wai
   const { phase, stage, openedMs } = intermittentProgress(input, facts)
   const isLate = wakeup.reached(openedMs + facts.rollout.policy.plan.fillWithinMs)
   return phase === 'filling' && isLate ? { kind: 'unfilled', stage: stage.stage } : null
+}
+
+function hasResult({ result }: Reporter): boolean {
+  return result.kind !== 'trying'
 }

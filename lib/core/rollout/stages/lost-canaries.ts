@@ -1,7 +1,7 @@
 /** Judges the nodes that fell silent after they upgraded: the release may have taken them down. */
 import { hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../state/memory.ts'
-import { type RolloutContext, canariesOf } from '../progress/context.ts'
+import { tallyOf, type RolloutContext } from '../progress/context.ts'
 import { livenessOf } from '../state/liveness.ts'
 
 /**
@@ -15,7 +15,7 @@ export function lostCanaries(context: RolloutContext, run: Run): readonly Report
   if (pool.presence.size === 0) return []
   const hasVanished = (node: Pick<Reporter, 'hex' | 'key'>): boolean =>
     livenessOf(context, run, node) === 'vanished'
-  const canaries = canariesOf(context)
+  const { canaries } = tallyOf(context)
   const lost = canaries.filter(hasVanished)
   if (lost.length < 2) return []
   const followers = [...pool.presence.values()].filter(({ subject }) => subject === rollout.subject)
@@ -26,5 +26,5 @@ export function lostCanaries(context: RolloutContext, run: Run): readonly Report
 
 /** Whether canary after canary has vanished, and the release has worked nowhere. */
 export function hasRepeatedSilence(context: RolloutContext, run: Run): boolean {
-  return lostCanaries(context, run).length > 0 && !canariesOf(context).some(hasSucceeded)
+  return lostCanaries(context, run).length > 0 && tallyOf(context).succeeded.length === 0
 }

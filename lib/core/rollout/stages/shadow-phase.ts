@@ -8,18 +8,17 @@ import { withStaged, type Run } from '../state/memory.ts'
 import { countOnlineNodes, isStageEmpty } from '../progress/presence.ts'
 import { applySuspension } from './suspension.ts'
 import {
-  stageAt,
-  rolloutPosition,
   isSuspended,
+  rolloutPosition,
+  stageAt,
+  tallyOf,
   type RolloutContext,
-  type RolloutPosition,
-  canariesOf
+  type RolloutPosition
 } from '../progress/context.ts'
 import { draftOutcome, type EvidenceUpdate } from '../reporting/own-evidence.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { hasOpenHoldEnded } from './open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
-import { hasSucceeded } from '../../evidence/reports/reporter.ts'
 
 /** With at least this many operators, failures must come from two different ones. */
 const operatorsMin = 5
@@ -54,10 +53,8 @@ export function hasFailedShadows(context: RolloutContext): boolean {
   const { input, facts } = context
   const results = input.pool.shadows(facts.hex)
   if (results.failed === 0 || results.ok > 0) return isFailed(context, results)
-  const canaries = canariesOf(context)
-  const failed = canaries.some(hasSucceeded)
-    ? []
-    : canaries.filter(({ result }) => result.failures > 0)
+  const { succeeded, everFailed } = tallyOf(context)
+  const failed = succeeded.length > 0 ? [] : everFailed
   return isFailed(context, { ...results, failed: results.failed + failed.length })
 }
 

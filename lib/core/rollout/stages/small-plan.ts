@@ -1,20 +1,17 @@
 /**
- * The state machine of plan `small`, for fleets that are too small for a statistical comparison
+ * The steps of a small plan, for fleets that are too small for a statistical comparison
  * with baseline nodes. The nodes form a queue in the rollout order, and each success lets more
  * nodes start. A node that fails tries once more, and a second failure halts the rollout.
  * `../progress/small-plan-progress.ts` sorts the nodes by what they have reported.
  */
-import { unreachable } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
 import { censusInterval } from '../../evidence/census/census-set.ts'
 import { jitterDraw } from '../../evidence/draws.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
-import { hasConfirmedFailures, isBeyondChance } from './confirmed-failures.ts'
 import { completeRun } from '../outcome/proof.ts'
 import { isAccepted } from '../progress/exposed-members.ts'
 import { resourceHolders, findingWait } from '../progress/resource-hold.ts'
 import { updateQueue, hasMissedTurn } from './small-plan-queue.ts'
-import { applySuspension } from './suspension.ts'
 import {
   finalReportsAwaited,
   smallPlanProgress,
@@ -28,48 +25,29 @@ import {
   findSuspension,
   isSuspended,
   type RolloutContext,
-  mayStart,
-  isHaltConfirmed
+  type Steps
 } from '../progress/context.ts'
 import { withSmall, type Run } from '../state/memory.ts'
-import { hasRepeatedSilence, lostCanaries } from './lost-canaries.ts'
+import { lostCanaries } from './lost-canaries.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { haveAllJoined } from '../state/liveness.ts'
 import { awaitsSigners, isHeldForSigners } from './open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
-import { acceptanceMs } from '../state/accepted-failures.ts'
+import { acceptanceMs, unacceptedAttempts } from '../state/accepted-failures.ts'
 import { failureWait } from '../state/rejections.ts'
 import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
 import { namedNodes } from '../state/node-names.ts'
 import type { Wait } from '../state/wait.ts'
+import { quotaOf } from '../../grounds/tally.ts'
+import { hasHaltEvidence } from './halt.ts'
 
-/** One pure transition. The caller repeats it until the run stops changing. */
-export function stepSmall(context: RolloutContext, run: Run): Run {
-  switch (run.phase) {
-    case 'waiting':
-      return leaveWaiting(context, run)
-    case 'filling':
-    case 'hold':
-      return stepActive(context, restartAfterWiden(context, applySuspension(context, run)))
-    case 'pending-halt':
-      return confirmHalt(context, run)
-    case 'stalled':
-      if (context.facts.widenTo > 0)
-        return withSmall({ ...run, phase: 'filling' }, { hasDoubledDeadlines: true })
-      if (mustHalt(context, run, smallPlanProgress(context, run))) {
-        if (run.crossedMs === null) return beginHalt(context, run)
-        // The halt timed out for lack of synced evidence, which can still arrive.
-        if (isHaltConfirmed(context, run, run.crossedMs)) return { ...run, phase: 'pending-halt' }
-      }
-      return isOpenWaitOver(context, run) ? proceedIndependently(context, run) : run
-    case 'shadow':
-    case 'baking':
-    case 'halted':
-    case 'completed':
-    case 'ended':
-      return run
-    default:
-      return unreachable(run.phase)
+export const smallPlan: Steps = {
+  begin: ({ input }, run) => ({ ...run, phase: 'filling', stage: 1, startMs: input.nowMs }),
+  advance: (context, run) => stepActive(context, restartAfterWiden(context, run)),
+  leaveStall(context, run) {
+    if (context.facts.widenTo > 0)
+      return withSmall({ ...run, phase: 'filling' }, { hasDoubledDeadlines: true })
+    return isOpenWaitOver(context, run) ? proceedIndependently(context, run) : run
   }
 }
 
@@ -149,19 +127,10 @@ function waitsForUnseenMembers(context: RolloutContext, run: Run): boolean {
   return !context.wakeup.reached(run.startMs + reportDueMs(context, checkpoint.success))
 }
 
-function leaveWaiting(context: RolloutContext, run: Run): Run {
-  const { input, facts, wakeup } = context
-  const { policy } = facts.rollout
-  if (isSuspended(context) || !mayStart(context, run)) return run
-  if (policy.time.startAtMs > 0 && !wakeup.reached(policy.time.startAtMs)) return run
-  return { ...run, phase: 'filling', stage: 1, startMs: input.nowMs }
-}
-
 function stepActive(context: RolloutContext, run: Run): Run {
   const { input, wakeup } = context
   const { nowMs } = input
   const progress = smallPlanProgress(context, run)
-  if (mustHalt(context, run, progress)) return beginHalt(context, run)
   const hasFailed = hasBlockingFailure(context, progress)
   const isHeld = resourceHolders(context).length > 0
   if (!hasFailed && !isHeld && hasEnded(context, run, progress)) return completeRun(context, run)
@@ -175,7 +144,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
   ).length
   const isSilent = silent > (run.small.hasDoubledDeadlines ? progress.members : 1)
   const isBlocked = isSilent || hasFailed || isHeld
-  if (run.suspension || isBlocked || hasHaltEvidence(context, run, progress)) {
+  if (run.suspension || isBlocked || hasHaltEvidence(context, run)) {
     // Suspended time does not count towards the hold.
     const since = run.suspension ? null : (run.heldSinceMs ?? nowMs)
     const onHold: Run =
@@ -185,10 +154,12 @@ function stepActive(context: RolloutContext, run: Run): Run {
     if (since === null || isHeld || silent < 2) return onHold
     if (!wakeup.reached(since + 4 * checkpointMs(context, checkpoint.success))) return onHold
     // Without failures, go on one node at a time, as far as the switch rule allows. Otherwise stall.
-    if (progress.tries > 0 && !reportsCanStall) return onHold
-    return progress.tries === 0
-      ? withSmall({ ...onHold, phase: 'filling', heldSinceMs: null }, { hasDoubledDeadlines: true })
-      : { ...onHold, phase: 'stalled' }
+    if (unacceptedAttempts(input, context.facts) > 0)
+      return reportsCanStall ? { ...onHold, phase: 'stalled' } : onHold
+    return withSmall(
+      { ...onHold, phase: 'filling', heldSinceMs: null },
+      { hasDoubledDeadlines: true }
+    )
   }
   const open: Run = run.phase === 'hold' ? { ...run, phase: 'filling', heldSinceMs: null } : run
   prepareTurn(context, progress)
@@ -225,29 +196,6 @@ function areFailuresTolerated(
 }
 
 /**
- * Two failed attempts on any nodes. A paced plan allows for unrelated failures on different ones.
- */
-function hasHaltEvidence(context: RolloutContext, run: Run, { tries }: SmallPlanProgress): boolean {
-  const { input, facts } = context
-  if (tries < 2) return hasRepeatedSilence(context, run)
-  if (rulesOf(context).haltsOnSecondFailure) return true
-  if (hasConfirmedFailures(context) || hasRepeatedSilence(context, run)) return true
-  return isBeyondChance(tries, input.pool.aggregate(facts.hex).n)
-}
-
-function mustHalt(context: RolloutContext, run: Run, progress: SmallPlanProgress): boolean {
-  return hasHaltEvidence(context, run, progress) && rulesOf(context).reportsCanHalt
-}
-
-/**
- * Also entered once from `stalled`: upgraded nodes may fail after the stall, and only a halt rolls
- * back the others.
- */
-function beginHalt({ input }: RolloutContext, run: Run): Run {
-  return withSmall({ ...run, phase: 'pending-halt', crossedMs: input.nowMs }, { nextMs: null })
-}
-
-/**
  * With open membership anyone can create keys, so reports or silence only delay a node. When
  * the hold has ended, it upgrades after its own drawn delay, using local checks.
  */
@@ -273,7 +221,8 @@ function proceedIndependently({ input }: RolloutContext, run: Run): Run {
 function hasEnded(context: RolloutContext, run: Run, progress: SmallPlanProgress): boolean {
   const { input, facts, wakeup } = context
   const { good, inFlight, retrying, required, silent } = progress
-  if (good.length === 0 || inFlight.length + retrying.length > 0) return false
+  const started = good.length + inFlight.length + retrying.length
+  if (good.length < Math.max(1, quotaOf(facts.rollout.rules, started))) return false
   // Nobody can revoke a node of an open network, so a few that never take their turns are left behind.
   const mayLeaveBehind = !rulesOf(context).knowsMembers && required.length <= good.length
   if (!required.every(({ hex }) => mayLeaveBehind && hasMissedTurn(context, run, hex))) return false
@@ -294,16 +243,4 @@ function hasEnded(context: RolloutContext, run: Run, progress: SmallPlanProgress
   if (isReportAwaited || finalReportsAwaited(context, progress).length > 0) return false
   // A node that has just started knows only itself, so require synced evidence.
   return isSettled(context, Math.max(...good.map(({ receivedMs }) => receivedMs)))
-}
-
-function confirmHalt(context: RolloutContext, run: Run): Run {
-  const { input, facts, wakeup } = context
-  const crossedMs = run.crossedMs ?? input.nowMs
-  if (!hasHaltEvidence(context, run, smallPlanProgress(context, run))) {
-    return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: input.nowMs }
-  }
-  const { settleMs } = facts.rollout.policy.gate
-  if (isHaltConfirmed(context, run, crossedMs)) return { ...run, phase: 'halted' }
-  const timeoutMs = Math.max(checkpointMs(context, checkpoint.success), 4 * settleMs)
-  return wakeup.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
 }

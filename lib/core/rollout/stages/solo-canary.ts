@@ -12,7 +12,7 @@ import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
-import { activeCanaries, pendingMembers, runningNode } from '../progress/broken-members.ts'
+import { pendingMembers, runningNode } from '../progress/broken-members.ts'
 import { hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
 import { exposedMembers } from '../progress/exposed-members.ts'
 import { findBrokenNodes } from '../progress/broken-nodes.ts'
@@ -20,6 +20,7 @@ import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
 import {
   checkpointMs,
   stageAt,
+  tallyOf,
   type RolloutContext,
   type RolloutPosition
 } from '../progress/context.ts'
@@ -47,7 +48,7 @@ interface SoloProgress {
 
 /** The canaries whose result can open the current stage. */
 function soloReporters(context: RolloutContext, run: Run): readonly Reporter[] {
-  return activeCanaries(context).filter(soloGroup(context, run))
+  return tallyOf(context).active.filter(soloGroup(context, run))
 }
 
 /** Returns a function that tells by a node's stratum whether it could be the solo canary now. */
@@ -69,7 +70,7 @@ function soloGroup(
 function hasHealthyCandidate(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { rollout } = facts
-  if (activeCanaries(context).some((node) => !wasBroken(rollout, node))) return true
+  if (tallyOf(context).active.some((node) => !wasBroken(rollout, node))) return true
   const members = assignedNodes(input, rollout, run.stage) ?? channelMembers(input, rollout)
   const isBroken = findBrokenNodes(input, facts)
   const healthy = members.filter((member) => !isBroken(runningNode(context, member)))
@@ -161,7 +162,7 @@ export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutP
   if (keepsTurn(context, run) || isFixProven(context, run)) return true
   // A broken node needs no healthy one to go before it.
   if (facts.known.body.fixes === null && !soloGroup(context, run)(position))
-    return run.staged.awaitsBroken !== true && activeCanaries(context).some(hasSucceeded)
+    return run.staged.awaitsBroken !== true && tallyOf(context).succeeded.length > 0
   // A follower's result would tell nobody anything.
   if (input.pool.memberOf(input.self.nodeKey) === null && mayHaveMembers(context, run)) return false
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
@@ -202,7 +203,7 @@ export function brokenShare(context: RolloutContext): number {
   const { input, facts } = context
   const members = channelMembers(input, facts.rollout)
   const isBroken = findBrokenNodes(input, facts)
-  const upgraded = activeCanaries(context).filter((node) => wasBroken(facts.rollout, node))
+  const upgraded = tallyOf(context).active.filter((node) => wasBroken(facts.rollout, node))
   const keys = new Set(upgraded.map(({ hex }) => hex))
   const broken = members.filter((one) => keys.has(one.hex) || isBroken(runningNode(context, one)))
   return broken.length / Math.max(1, members.length)
@@ -235,11 +236,11 @@ function isOwnTimeSlot({ input, facts, wakeup }: RolloutContext, run: Run): bool
 /** Two release commands must not overlap, nor two validators lose their votes together. */
 function mustGoAlone(context: RolloutContext): boolean {
   const { policy } = context.facts.rollout
-  return runsReleaseCommand(policy) || activeCanaries(context).some(hasAbstained)
+  return runsReleaseCommand(policy) || tallyOf(context).active.some(hasAbstained)
 }
 
 /** Whether such a solo canary has failed twice. That halts under every plan, before a second one does. */
 export function hasSoloCanaryFailed(context: RolloutContext, run: Run): boolean {
   if (!run.staged.solo || !mustGoAlone(context)) return false
-  return activeCanaries(context).some(({ result }) => result.failures > 1)
+  return tallyOf(context).active.some(({ result }) => result.failures > 1)
 }

@@ -1,19 +1,14 @@
 /**
- * The state machine of staged plans. Each stage goes through two phases. It fills until enough of
+ * The steps of staged plans. Each stage goes through two phases. It fills until enough of
  * its nodes have upgraded, and then bakes for a set time while their reports arrive. After the
  * bake, the rollout widens to the next stage if the gate finds that safe, and is held otherwise.
- *
- * Strong evidence against the release leads to `pending-halt` at any time. The halt is confirmed
- * only after the node has synced its reports with peers, because a subset of the reports can
- * mislead.
  */
-import { unreachable } from '../../base/assert.ts'
 import { PPM } from '../../base/units.ts'
 import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { completeRun } from '../outcome/proof.ts'
 import { awaitsAnalyses } from '../progress/own-analysis.ts'
-import { holdLg, thresholds, evaluateGate } from '../gate/evaluate.ts'
+import { holdLg, thresholds } from '../gate/evaluate.ts'
 import { stallBakes } from '../plan/defaults.ts'
 import { canaryQuota } from '../plan/presets.ts'
 import { withStaged, type Run } from '../state/memory.ts'
@@ -32,9 +27,8 @@ import { mayEndBakeEarly } from '../progress/pace.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
 import { hasBrokenCanaries } from '../state/broken-reporters.ts'
 import { waitForBrokenCanary, withHealthyCanary } from './broken-first.ts'
-import { downloadWaitMs, endSoloIfPassed, soloStall, hasSoloCanaryFailed } from './solo-canary.ts'
+import { downloadWaitMs, endSoloIfPassed, soloStall } from './solo-canary.ts'
 import { countAssignedNodes, promptShare } from '../progress/stage-size.ts'
-import { applySuspension } from './suspension.ts'
 import {
   awaitsOlderNode,
   evidenceToHold,
@@ -42,68 +36,42 @@ import {
   missingEvidence,
   reliesOnLaterStages
 } from './hold-reasons.ts'
-import { leaveShadow, hasFailedShadows } from './shadow-phase.ts'
+import { leaveShadow } from './shadow-phase.ts'
 import {
   armsAt,
   stageAt,
-  checkpointMs,
-  isCovered,
   isSuspended,
   tinyNodes,
-  mayStart,
   type RolloutContext,
-  isHaltConfirmed,
-  canariesOf,
-  isFailFastStage
+  type Steps
 } from '../progress/context.ts'
-import { NextWakeup } from '../state/wakeup.ts'
 import { hasMajority } from '../state/liveness.ts'
-import { hasConfirmedFailures, isBeyondChance } from './confirmed-failures.ts'
-import { hasRepeatedSilence } from './lost-canaries.ts'
-import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { hasImmediateSucceeded } from './immediate.ts'
 import { isHeldForSigners, awaitsSigners } from './open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
+import { hasHaltEvidence } from './halt.ts'
 
 /** Smaller fleets may continue without passing the safety test, provided no node failed. */
 const smallSampleNodes = 2_000
 
-/**
- * One pure transition. The caller repeats it until the run stops changing, so a node that was
- * offline catches up within one decision.
- */
-export function stepStaged(context: RolloutContext, run: Run): Run {
-  const next = stepPhase(context, run)
-  return next.stage > run.stage ? withHealthyCanary(context, next) : next
+export const stagedPlan: Steps = {
+  begin: openingStages(leaveWaiting),
+  advance: openingStages((context, run) =>
+    run.phase === 'shadow' ? leaveShadow(context, run, startStage) : stepActive(context, run)
+  ),
+  leaveStall: openingStages((context, run) => widenByQuorum(context, run) ?? run)
 }
 
-function stepPhase(context: RolloutContext, run: Run): Run {
-  switch (run.phase) {
-    case 'waiting':
-      return leaveWaiting(context, run)
-    case 'shadow':
-      return leaveShadow(context, run, startStage)
-    case 'filling':
-    case 'baking':
-    case 'hold':
-      return stepActive(context, applySuspension(context, run))
-    case 'pending-halt':
-      return confirmHalt(context, run)
-    case 'stalled':
-      return haltWhileStalled(context, run) ?? widenByQuorum(context, run) ?? run
-    case 'halted':
-    case 'completed':
-    case 'ended':
-      return run
-    default:
-      return unreachable(run.phase)
+function openingStages(step: Steps['advance']): Steps['advance'] {
+  return (context, run) => {
+    const next = step(context, run)
+    return next.stage > run.stage ? withHealthyCanary(context, next) : next
   }
 }
 
 function leaveWaiting(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const { policy } = facts.rollout
-  if (isSuspended(context) || !mayStart(context, run)) return run
   if (stageAt(context, 1)?.approve === 1 && facts.widenTo < 1) return run
   const verdict = input.pool.verdicts(facts.hex)
   if (verdict.tag === 'stage' && verdict.stage > 1) {
@@ -127,14 +95,11 @@ function startBake(run: Run, nowMs: number, enrolledAtBake: number): Run {
   return withStaged({ ...run, phase: 'baking' }, { bakeMs: nowMs, enrolledAtBake })
 }
 
-/** Checks the halt threshold, then the hold threshold (with hysteresis), then the phase's exit. */
+/** Checks the hold threshold (with hysteresis), then the phase's exit. */
 function stepActive(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const aggregate = input.pool.aggregate(facts.hex)
   const bounds = thresholds(facts.rollout)
-  if (rulesOf(context).reportsCanHalt && hasHaltEvidence(context, run)) {
-    return { ...run, phase: 'pending-halt', crossedMs: input.nowMs }
-  }
   const lg = holdLg(aggregate, facts.rollout, input.nowMs)
   const held = run.staged.held ? lg >= bounds.holdExit : lg >= bounds.hold
   const judged = held === run.staged.held ? run : withStaged(run, { held })
@@ -348,77 +313,4 @@ function followMajority({ input, facts }: RolloutContext, run: Run): Run {
   return verdict.tag === 'stage' && verdict.stage > run.stage
     ? startStage(run, verdict.stage, input.nowMs)
     : run
-}
-
-/**
- * A stalled rollout can still halt. Nodes may fail later, or reports may arrive when a partition
- * heals, and only a halt rolls back the others.
- */
-function haltWhileStalled(context: RolloutContext, run: Run): Run | null {
-  const { input, wakeup } = context
-  if (!rulesOf(context).reportsCanHalt || !hasHaltEvidence(context, run)) return null
-  // New evidence wakes the node anyway, and a stall can last weeks, so poll rarely.
-  wakeup.reached(input.nowMs + checkpointMs(context, checkpoint.success))
-  const isComplete = isCovered({ ...context, wakeup: new NextWakeup(input.nowMs) }, run)
-  return isComplete ? { ...run, phase: 'pending-halt', crossedMs: input.nowMs } : null
-}
-
-function confirmHalt(context: RolloutContext, run: Run): Run {
-  const { input, facts, wakeup } = context
-  const { nowMs } = input
-  const crossedMs = run.crossedMs ?? nowMs
-  if (!hasHaltEvidence(context, run)) {
-    if (run.stage === 0) return { ...run, phase: 'shadow', crossedMs: null }
-    return withStaged(
-      { ...run, phase: 'hold', crossedMs: null, heldSinceMs: nowMs },
-      { held: true }
-    )
-  }
-  const { settleMs } = facts.rollout.policy.gate
-  if (isHaltConfirmed(context, run, crossedMs)) return { ...run, phase: 'halted' }
-  const bakeMs = stageAt(context, run.stage)?.bakeMs ?? 0
-  const timeoutMs = Math.max(bakeMs, 4 * settleMs)
-  return wakeup.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
-}
-
-/** Whether the evidence calls for a halt. `confirmHalt` then checks that it is complete. */
-function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
-  const { input, facts } = context
-  const aggregate = input.pool.aggregate(facts.hex)
-  if (facts.rollout.rules.haltsOnFailureRate && isBeyondChance(aggregate.x, aggregate.n))
-    return true
-  const { haltLg } = evaluateGate(aggregate, facts.rollout)
-  if (haltLg >= thresholds(facts.rollout).halt || hasConfirmedFailures(context)) return true
-  if (hasSoloCanaryFailed(context, run) || hasRepeatedSilence(context, run)) return true
-  return failFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)
-}
-
-/**
- * Whether every node so far has failed, twice in total, and the stage has no other. The draw can
- * leave a first stage with too few nodes for the gate's test, whatever its expected size.
- */
-function hasFailedEverywhere(context: RolloutContext, run: Run): boolean {
-  const { input, facts } = context
-  const { n, failed, stages } = input.pool.aggregate(facts.hex)
-  if (facts.rollout.policy.gate.failFast === 'off' || n === 0 || failed < n) return false
-  const online = countOnlineNodes(context, run, run.stage)
-  if (online === null || (stages[run.stage]?.canaries ?? 0) < online) return false
-  return failedAttempts(context, () => true) >= 2
-}
-
-function failedAttempts(context: RolloutContext, isCounted: (stage: number) => boolean): number {
-  return canariesOf(context)
-    .filter(({ stage }) => isCounted(stage))
-    .reduce((sum, { result }) => sum + result.failures, 0)
-}
-
-/**
- * In tiny first stages, a second failed attempt is enough to halt. Baseline nodes are ignored because
- * they run the old version. In larger stages the rule would let the first reporters decide alone.
- */
-function failFast(context: RolloutContext): boolean {
-  const { policy, stagePlan } = context.facts.rollout
-  if (policy.gate.failFast === 'off') return false
-  const isTiny = (stage: number) => isFailFastStage(stagePlan, stage)
-  return isTiny(1) && failedAttempts(context, isTiny) >= 2
 }

@@ -6,11 +6,12 @@ import { fromChars, type Bytes } from '../../base/bytes.ts'
 import { cached } from '../../base/once.ts'
 import { SECOND } from '../../base/units.ts'
 import { networkRules } from '../../evidence/modes.ts'
-import { isRetrying, type Reporter, type StageReport } from '../../evidence/reports/reporter.ts'
+import { hasSucceeded, type Reporter, type StageReport } from '../../evidence/reports/reporter.ts'
 import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
 import type { MembersInput } from './channel-members.ts'
 import type { ReleaseFacts } from './release-facts.ts'
+import { countResults, failedAttempts } from '../../grounds/tally.ts'
 
 const dates = new WeakMap<StageReport, number>()
 
@@ -42,11 +43,19 @@ export function isWaived(input: MembersInput, facts: ReleaseFacts, node: Reporte
 
 /** The canaries on which the release has failed, including those that await their retry. */
 export function failedCanaries({ pool }: MembersInput, { hex }: ReleaseFacts): readonly Reporter[] {
-  return pool
-    .reporters(hex)
-    .filter((node) => (node.arm === 'canary' && node.result.kind === 'failed') || isRetrying(node))
+  return countResults(pool.reporters(hex)).failing
 }
 
 export function unacceptedFailures(input: MembersInput, facts: ReleaseFacts): readonly Reporter[] {
   return failedCanaries(input, facts).filter((node) => !isWaived(input, facts, node))
+}
+
+/** The failed attempts that no `widen` has accepted. */
+export function unacceptedAttempts(input: MembersInput, facts: ReleaseFacts): number {
+  // A node that has passed its retry keeps reporting, so its failure cannot be dated.
+  const acceptsPasses = !networkRules(input.pool).reportsCanHalt && facts.widenTo > 0
+  const isAccepted = (node: Reporter): boolean =>
+    isWaived(input, facts, node) || (acceptsPasses && hasSucceeded(node))
+  const { everFailed } = countResults(input.pool.reporters(facts.hex))
+  return failedAttempts(everFailed.filter((node) => !isAccepted(node)))
 }

@@ -1,0 +1,172 @@
+/**
+ * When the results halt a rollout, before or after its completion. A queue counts failed attempts.
+ * Stages ask the statistical gate, and count only where they have too few nodes for it. A subset of
+ * the reports can mislead, so a halt is pending until the node has synced with its peers.
+ */
+import { rulesOf } from '../../evidence/modes.ts'
+import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { failedAttempts, isBeyondChance } from '../../grounds/tally.ts'
+import { evaluateGate, exceedsEarlierRate, thresholds } from '../gate/evaluate.ts'
+import { finalVerdictsOf, majorityVerdictOf, watchPeriodMs } from '../outcome/verdicts.ts'
+import {
+  checkpointMs,
+  isCovered,
+  isFailFastStage,
+  isSettled,
+  stageAt,
+  tallyOf,
+  type RolloutContext
+} from '../progress/context.ts'
+import { countOnlineNodes } from '../progress/presence.ts'
+import { unacceptedAttempts } from '../state/accepted-failures.ts'
+import { withSmall, withStaged, type Run } from '../state/memory.ts'
+import { NextWakeup } from '../state/wakeup.ts'
+import { hasRepeatedSilence } from './lost-canaries.ts'
+import { hasFailedShadows } from './shadow-phase.ts'
+import { hasSoloCanaryFailed } from './solo-canary.ts'
+
+/** Whether the results call for a halt. In an open network, they only hold the rollout. */
+export function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { hasStages, haltsOnSecondFailure, haltsOnFailureRate } = rulesOf(context)
+  if (hasConfirmedFailures(context)) return true
+  const { x, n } = input.pool.aggregate(facts.hex)
+  if (!hasStages) {
+    const attempts = unacceptedAttempts(input, facts)
+    // A paced queue allows for unrelated failures on different nodes.
+    const isTooMany = haltsOnSecondFailure ? attempts >= 2 : isBeyondChance(attempts, n)
+    return isTooMany || hasRepeatedSilence(context, run)
+  }
+  // An immediate rollout leaves the gate no baseline.
+  if ((haltsOnFailureRate && isBeyondChance(x, n)) || failsGate(context)) return true
+  if (hasSoloCanaryFailed(context, run) || hasRepeatedSilence(context, run)) return true
+  return failsFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)
+}
+
+function failsGate({ input, facts: { hex, rollout } }: RolloutContext): boolean {
+  return evaluateGate(input.pool.aggregate(hex), rollout).haltLg >= thresholds(rollout).halt
+}
+
+/**
+ * Whether enough nodes failed twice, which rules out chance and outages. In a small plan, one such
+ * node suffices. In other plans, one node in a hundred, and at least one, is discounted as a
+ * possibly false report.
+ */
+function hasConfirmedFailures(context: RolloutContext): boolean {
+  const { input, facts } = context
+  const { haltsAfterCompletion, discountsRareFailures } = rulesOf(context)
+  if (!haltsAfterCompletion) return false
+  const { confirmed, n } = input.pool.aggregate(facts.hex)
+  return confirmed > (discountsRareFailures ? Math.max(1, Math.floor(n / 100)) : 0)
+}
+
+/** In tiny first stages, a second failed attempt halts. In larger ones, the first reporters would decide alone. */
+function failsFast(context: RolloutContext): boolean {
+  const { policy, stagePlan } = context.facts.rollout
+  if (policy.gate.failFast === 'off' || !isFailFastStage(stagePlan, 1)) return false
+  const { everFailed } = tallyOf(context)
+  return failedAttempts(everFailed.filter(({ stage }) => isFailFastStage(stagePlan, stage))) >= 2
+}
+
+/**
+ * Whether every node so far has failed, twice in total, and the stage has no other. The draw can
+ * leave a first stage with too few nodes for the gate's test, whatever its expected size.
+ */
+function hasFailedEverywhere(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { n, failed, stages } = input.pool.aggregate(facts.hex)
+  if (facts.rollout.policy.gate.failFast === 'off' || n === 0 || failed < n) return false
+  const online = countOnlineNodes(context, run, run.stage)
+  if (online === null || (stages[run.stage]?.canaries ?? 0) < online) return false
+  return failedAttempts(tallyOf(context).canaries) >= 2
+}
+
+/** Returns the run with a pending halt, or null if the results call for none. */
+export function beginHalt(context: RolloutContext, run: Run): Run | null {
+  const { input, wakeup } = context
+  if (!rulesOf(context).reportsCanHalt || !hasHaltEvidence(context, run)) return null
+  // Nodes may fail after a stall, or a partition may heal, and only a halt rolls back the others.
+  if (run.phase === 'stalled') {
+    // New evidence wakes the node anyway, and a stall can last weeks, so poll rarely.
+    wakeup.reached(input.nowMs + checkpointMs(context, checkpoint.success))
+    if (!isCovered({ ...context, wakeup: new NextWakeup(input.nowMs) }, run)) return null
+    // An earlier halt has timed out for lack of a sync.
+    if (run.crossedMs !== null && !isSettled(context, run.crossedMs)) return null
+  }
+  return withSmall({ ...run, phase: 'pending-halt', crossedMs: input.nowMs }, { nextMs: null })
+}
+
+/** Ends a pending halt: in a halt, in a hold if further reports refute it, or in a stall if they stay away. */
+export function confirmHalt(context: RolloutContext, run: Run): Run {
+  const { input, facts, wakeup } = context
+  const { policy, rules } = facts.rollout
+  const crossedMs = run.crossedMs ?? input.nowMs
+  if (!hasHaltEvidence(context, run)) {
+    if (run.stage === 0) return { ...run, phase: 'shadow', crossedMs: null }
+    const held: Run = { ...run, phase: 'hold', crossedMs: null, heldSinceMs: input.nowMs }
+    return withStaged(held, { held: rules.hasStages })
+  }
+  if (isHaltConfirmed(context, run, crossedMs)) return { ...run, phase: 'halted' }
+  const stepMs = rules.hasStages
+    ? (stageAt(context, run.stage)?.bakeMs ?? 0)
+    : checkpointMs(context, checkpoint.success)
+  const timeoutMs = Math.max(stepMs, 4 * policy.gate.settleMs)
+  return wakeup.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
+}
+
+function isHaltConfirmed(context: RolloutContext, run: Run, crossedMs: number): boolean {
+  const isOver = context.wakeup.reached(crossedMs + context.facts.rollout.policy.gate.settleMs)
+  return isOver && isSettled(context, crossedMs) && isCovered(context, run)
+}
+
+/** Halts a completed rollout whose nodes have failed in the hours since. */
+export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
+  const { input, facts } = context
+  const { stagePlan } = facts.rollout
+  if (run.phase !== 'completed' || !rulesOf(context).haltsAfterCompletion) return run
+  // A node that began with the channel's first release had no rollout, and new nodes install it anyway.
+  if (facts.first && facts.known.body.seq === 1 && run.isCatchingUp) return run
+  const { nowMs } = input
+  const halted: Run = {
+    ...run,
+    phase: 'halted',
+    haltStage: stagePlan.list.length,
+    learnedMs: nowMs
+  }
+  if (majorityVerdictOf(input, facts).tag === 'halted') return halted
+  // A node that learned of the completion from verdicts cannot date the failures, unless one that
+  // saw it has halted.
+  const canDate = !run.isCatchingUp || finalVerdictsOf(input, facts).halted.length > 0
+
+  const hasFailed =
+    canDate &&
+    isWatched(context, run) &&
+    (hasConfirmedFailures(context) || isWorseThanBefore(context, run))
+  if (!hasFailed) return run.crossedMs === null ? run : { ...run, crossedMs: null }
+  const crossedMs = run.crossedMs ?? nowMs
+  if (isHaltConfirmed(context, run, crossedMs)) return halted
+  return run.crossedMs === null ? { ...run, crossedMs } : run
+}
+
+/**
+ * The gate goes on judging a completed rollout. Few nodes are left in its baseline, so failures beyond
+ * chance are also compared with those that the old version had during the rollout.
+ */
+function isWorseThanBefore(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { rollout } = facts
+  const aggregate = input.pool.aggregate(facts.hex)
+  if (rollout.rules.hasStages && failsGate(context)) return true
+  const completedMs = run.learnedMs ?? input.nowMs
+  // A node that missed the rollout does not know how long it took.
+  const ratio = run.isCatchingUp ? 1 : (input.nowMs - completedMs) / (completedMs - run.seenMs + 1)
+  return (
+    isBeyondChance(aggregate.x, aggregate.n) &&
+    exceedsEarlierRate(aggregate, rollout, Math.max(1, ratio))
+  )
+}
+
+/** Whether a completed rollout can still halt. */
+export function isWatched(context: RolloutContext, { learnedMs }: Run): boolean {
+  return context.input.nowMs < (learnedMs ?? 0) + watchPeriodMs(context.facts)
+}
