@@ -79,7 +79,9 @@ function leaveWaiting(context: RolloutContext, run: Run): Run {
   }
   // A params release has no new program to run in a shadow.
   const isSkipped = policy.approvals.shadow === 'off' || facts.known.body.kind === 'params'
-  const next = withStaged(run, { solo: run.staged.solo || runsReleaseCommand(policy) })
+  const { rules } = facts.rollout
+  const goesAlone = runsReleaseCommand(policy) || (rules.skipsBakes && rules.needsFirstSuccess)
+  const next = withStaged(run, { solo: run.staged.solo || goesAlone })
   if (isSkipped) return startStage(next, 1, input.nowMs)
   return { ...next, phase: 'shadow', startMs: input.nowMs }
 }
