@@ -101,8 +101,8 @@ function isBriefTurnConfirmed(context: RolloutContext, run: Run, nextMs: number)
 }
 
 /** Two nodes that overlook each other do little harm, unless one of them must go first. */
-function syncsAhead({ facts: { rollout } }: RolloutContext): boolean {
-  return rollout.rules.hasBriefTurns && !rollout.rules.needsFirstSuccess
+function syncsAhead({ facts: { rollout, isRollback } }: RolloutContext): boolean {
+  return rollout.rules.hasBriefTurns && (!rollout.rules.needsFirstSuccess || isRollback)
 }
 
 /** Keeps the node that follows the next ones in sync, in case one of them is skipped. */
