@@ -1,7 +1,7 @@
 import { OtaError } from '../../../core/base/errors.ts'
 import type { NodeRow } from '../../../publisher/fleet/types.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
-import { ownsFeed } from '../../../publisher/network/local-feeds.ts'
+import { listKeys } from '../../../publisher/keys/key-store.ts'
 import { nodeStates } from '../../../core/records/status-report.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { countLine, coverageLine, nodeTable, requirePeers } from '../output/nodes.ts'
@@ -30,9 +30,11 @@ export async function nodes(context: CommandContext): Promise<CommandResult> {
   if (
     isPrivateNetwork(trustState) &&
     network.identity === null &&
-    !(await ownsFeed(publisher, trustState))
+    (await listKeys(publisher)).length === 0
   ) {
-    out.note('this private network shows names and labels only to members: pass --invite FILE once')
+    out.note(
+      'this private network shows names and labels only to members and signers: pass --invite FILE once'
+    )
   }
   return { data }
 }
