@@ -30,7 +30,9 @@ test('signers see failures and names, and strangers neither', { timeout: 400_000
   }
   writeFileSync(w.path('plan.json'), JSON.stringify(plan))
   const address = `${LOOPBACK} --port ${await reservePort()}`
-  const init = await publish(`init --name shop --solo --private --memory 64MiB ${address} +key`)
+  const init = await publish(
+    `init --name shop --solo --private --access any --memory 64MiB ${address} +key`
+  )
   const join = String(at(init.at(-1), 'data.join'))
   await publish('invite --slots 8 --label customer=acme -o @shop.invite +key')
   await w.node(current, 'join @shop.invite --home @web')
