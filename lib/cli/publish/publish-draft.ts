@@ -61,6 +61,8 @@ export interface Decision {
   readonly staysOffline?: boolean
   /** Runs once the draft is published. `sign` uses the keys that signed it, which are still open. */
   readonly afterPublish?: (sign: (draft: Draft) => Promise<readonly Entry[]>) => Promise<void>
+  /** An equal decision is published already, so other signers need not be asked. */
+  readonly isInForce?: boolean
   /** Set for a stop. It is called only if others must sign too. */
   readonly planBrake?: () => Promise<InterimBrake | null>
   /** Describes the draft. */
@@ -103,6 +105,11 @@ export async function publishDecision(
   const plan = await planDecision(context, publisher, draft)
   const isAsked = isAskedToPublish(context)
   const isForFile = flags.has('output') && !flags.isGiven('ask')
+  if (decision.isInForce === true && !flags.has('output') && (plan.isShort || !isAsked)) {
+    const data = { ...result.data, request: null, published: false }
+    out.result(result.tag, data, `${decision.subject} is already in force`)
+    return { data }
+  }
   const brake = plan.isShort && !isForFile ? ((await decision.planBrake?.()) ?? null) : null
   const mayPrompt =
     (needsOnlyPassphrases(plan) || brake?.key.isExternal === false) &&

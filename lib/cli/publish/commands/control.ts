@@ -1,5 +1,5 @@
 /** The `pause`, `abort`, `widen`, `resume` and `retire` commands. */
-import { isWidenedToAll } from '../../../core/trust/queries/release-permission.ts'
+import { isWidenedToAll, refusals } from '../../../core/trust/queries/release-permission.ts'
 import { equal, fromText, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
@@ -189,8 +189,17 @@ async function control(
     file: `${action}-${out.id(release.id)}.req`,
     subject: `the ${action} of ${releaseName(release)}`,
     result: { tag: action, data, text },
-    ...(stop && { planBrake: () => planInterimBrake(context, home, stop, { ...found, reason }) })
+    ...(stop && stopDecision(context, home, stop, { ...found, reason }))
   })
+}
+
+function stopDecision(
+  ...stop: Parameters<typeof planInterimBrake>
+): Pick<Decision, 'planBrake' | 'isInForce'> {
+  const [{ flags }, { authority }, action, { release }] = stop
+  const { paused, aborted } = refusals(authority.trustState, release.id)
+  const isInForce = (action === 'abort' ? aborted : paused).length > 0 && !flags.isGiven('floor')
+  return { isInForce, planBrake: () => planInterimBrake(...stop) }
 }
 
 async function decideAndWait(

@@ -33,7 +33,7 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
   const home = await online(context, await openHome(context))
   const { publisher, authority } = home
   const { clock } = publisher
-  if (context.dryRun) return {}
+  if (context.dryRun) return { message: 'would serve the dashboard' }
   const warn = (text: string): void => out.warn(text)
   const webhook = webhookOptions && (await Webhook.open({ ...publisher, warn }, webhookOptions))
   return await withObserver(context, home, async ({ observer }) => {

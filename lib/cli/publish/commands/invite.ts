@@ -60,7 +60,7 @@ async function inviteFrom(
   const count = flags.count('count', 1, 1_000)
   const paths = count === null ? [path] : numberedPaths(path, count)
   const data = { slots, invite: paths[0], ...(count !== null && { invites: paths }) }
-  if (context.dryRun) return { data }
+  if (context.dryRun) return { data, message: `would write ${paths.join(', ')}` }
   const notAfterMs = untilMs === null ? 0 : nowMs + untilMs
   const mayVote = flags.has('vote')
   const settings = await resolveSettings(publisher, readAddressFlags(context), null)

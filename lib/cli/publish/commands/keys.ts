@@ -36,7 +36,7 @@ export async function keysNew(context: CommandContext): Promise<CommandResult> {
   if (exists) throw new OtaError('USAGE', `key "${label}" already exists`)
   const memory = keyMemory(context)
   const external = await readExternalKey(context, publisher)
-  if (context.dryRun) return { data: { label, card: path } }
+  if (context.dryRun) return { data: { label, card: path }, message: `would create key "${label}" and write ${path}` }
   const { feedKey } = await import('../../../net/feed/core-manager.ts')
   const passphrase = await newPassphrase(context, label)
   try {
@@ -95,7 +95,7 @@ export async function keysCard(context: CommandContext): Promise<CommandResult> 
   const label = context.flags.required('label')
   const path = context.flags.text('output') ?? `${label}.card`
   const [info] = await requireKeys(publisher, label)
-  if (context.dryRun) return { data: { label, card: path } }
+  if (context.dryRun) return { data: { label, card: path }, message: `would write ${path}` }
   const key = await openRoleKey(context, publisher, info)
   try {
     const reader = await externalReaderKey(key)
@@ -127,7 +127,7 @@ export async function keysImport(context: CommandContext): Promise<CommandResult
   const publisher = createPublisherContext(context)
   const path = context.args[0] ?? ''
   const line = await readUserFile(publisher, path)
-  if (context.dryRun) return { data: { file: path } }
+  if (context.dryRun) return { data: { file: path }, message: `would import ${path}` }
   const info = await importKey(publisher, line, path)
   const id = context.out.id(info.key)
   const text = `imported ${info.label}  key ${id}; its feed stays on the original machine`

@@ -62,6 +62,7 @@ export async function restart(context: CommandContext): Promise<CommandResult> {
       const text = `${name}: ${escapeText(message) || 'a fresh process is serving'}`
       out.result('restart', { node: key, name: escapeText(server), channel }, text)
     }
-    return { data: { restarted } }
+    if (restarted.length > 0) return { data: { restarted } }
+    throw new OtaError('NOTHING_TO_DO', 'no node runs a program, so nothing was restarted')
   })
 }

@@ -115,7 +115,7 @@ export async function signFile(context: CommandContext) {
   const baseName = request === '-' ? 'request' : request.replace(/\.req$/, '')
   const files = keys.map(({ label }) => output ?? `${baseName}.${label}.sig`)
   const data = { [draft.body.tag]: draft.id, files }
-  if (context.dryRun) return { data }
+  if (context.dryRun) return { data, message: `would write ${files.join(', ')}` }
   const beside = (await orNull(() => answersBeside(publisher, request, draft, noop))) ?? []
   const entries = await signAll(context, loaded, { keys, files, beside })
   if (flags.has('append')) {
