@@ -65,7 +65,7 @@ function intermittentReports(
 ): readonly Pick<TrialReport, 'key' | 'wire'>[] {
   const counts = new Map<string, number>()
   return rollouts
-    .filter((evidence) => evidence.rollout.rules.storesReports && evidence.isReported)
+    .filter((evidence) => evidence.rollout.rules.isIntermittent && evidence.isReported)
     .toSorted((a, b) => compareOrder(b.rollout.known.body, a.rollout.known.body))
     .flatMap((evidence) => {
       const { channel } = evidence.rollout.known.body

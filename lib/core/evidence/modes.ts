@@ -1,316 +1,111 @@
 /**
- * The table of modes: the only place that asks what kind of plan or network a rollout has. Other
- * code reads the rule that it needs. `mode-rules.ts` says what each rule decides.
+ * How rollouts differ, apart from their numbers: in how they choose the next nodes, in what ends a
+ * step, and in whether reports can be trusted. Only this file reads that from the signed plan.
  */
 import { cached } from '../base/once.ts'
 import { HOUR, MINUTE } from '../base/units.ts'
-import {
-  hasLastingHold,
-  isCheckedRollback,
-  isHotfix,
-  isImmediate,
-  isIntermittent,
-  isPaced,
-  runsReleaseCommand
-} from '../records/authority/pace-extension.ts'
+import * as extension from '../records/authority/pace-extension.ts'
 import { isFastPlan, type Policy } from '../records/authority/policy.ts'
 import type { Trust } from '../records/authority/trust.ts'
-import type { JointRules, NetworkRules, PlanRules, Rules } from './mode-rules.ts'
-import { reportSeq } from './reports/checkpoints.ts'
 
-/** A staged plan without extensions, among enrolled members. The rows below differ from it. */
-const staged: PlanRules & JointRules = {
-  progress: 'by-stage',
-  hasStages: true,
-  hasFixStages: true,
-  awaitsEveryMember: false,
-  skipsBakes: false,
-  measuredPassEndsBake: false,
-  checksReportCount: true,
-  holdsForMoreEvidence: true,
-  skipsOptionalShadow: false,
-  endsEarlierRollouts: false,
-  endsBakeEarly: false,
-
-  turnBy: 'stage',
-  admitsEveryNode: false,
-  needsFirstSuccess: true,
-  upgradesByHalves: false,
-  growsWithSuccesses: false,
-  hasBriefTurns: false,
-  spreadsFollowers: true,
-  anyPeerConfirmsTurn: false,
-  presenceConfirmsTurn: false,
-  shadowsEarly: false,
-  heldNodesGoLast: false,
-  delaysHeavyNodes: true,
-  claimsPlace: false,
-  hasQuietPeriod: true,
-  followsFirstNode: false,
-
-  hasBaseline: true,
-  enrolsBaseline: true,
-  earlySuccessBy: 'nothing',
-  provesFirstNode: false,
-  earlyResultSeq: 0,
-  firstReportSeq: reportSeq.first,
-  successCloses: false,
-  awaitsAnalysis: true,
-  hasEarlyResults: false,
-  watchesAfterPass: false,
-  comparesAcrossRuns: false,
-  storesReports: false,
-  waivesCertificateAge: false,
-
-  alwaysRetries: false,
-  retriesSoon: false,
-  retriesAfterOthersFailed: false,
-  toleratesFailures: false,
-  discountsRareFailures: true,
-  haltsOnFailureRate: false,
-  haltsOnSecondFailure: true,
-  haltsAfterCompletion: false,
-  holdsOnDoubts: true,
-  holdDelaysFirstInstall: false,
-  holdsForSigners: false,
-  doubtsOutlastAge: false,
-  rollsBackAtAnyShare: false,
-
-  oneVerdictHalts: false,
-  oneVerdictHaltsLate: false,
-  haltReplacesCompletion: false,
-  needsSeveralVoters: true,
-
-  skipsPreInstallChecks: false,
-  waitsForVariables: true,
-  endsPreviousTrial: false,
-  shortensTimers: false,
-  unreportedSpreadMs: HOUR,
-
-  suitsRareRuns: false,
-  sizedByOnlineNodes: true,
-  rollbackPreset: 'urgent'
+/** The rules that follow from the signed plan, and from `widen --all`. */
+export interface PlanRules {
+  /**
+   * How the next nodes are chosen:
+   *
+   * - `queue`: the members take turns, and the rollout waits for the result of each.
+   * - `stage`: a draw puts the nodes into growing stages, and a sample of each reports.
+   * - `half`: the same in an immediate rollout, in which half of the nodes go at once.
+   * - `place`: a stage has a number of places, which the nodes that turn up claim.
+   */
+  readonly turnBy: 'queue' | 'stage' | 'half' | 'place'
+  /** False for a queue, which has too few nodes for a baseline, a sample or a majority. */
+  readonly hasStages: boolean
+  /** Its nodes are rarely online, and never together. They go by places, and store the reports. */
+  readonly isIntermittent: boolean
+  /** A step ends once it has its results. Otherwise the plan's time for it is the least. */
+  readonly isPaced: boolean
+  /** Several nodes of the queue upgrade at once, so one member can halt it even after its end. */
+  readonly isPacedQueue: boolean
+  /** Every node's turn is now, and a healthy app is a pass: a rollback, a hotfix or `widen --all`. */
+  readonly isImmediate: boolean
+  /** It is paced or immediate, and so goes on before all evidence is in. */
+  readonly widensEarly: boolean
+  /** `release --now`. Its files have run nowhere yet, and it ends all earlier rollouts. */
+  readonly isHotfix: boolean
+  /** For trying Upswell out. Its short timers catch only failures that show within seconds. */
+  readonly isFast: boolean
+  /** One node must succeed before a second one starts. */
+  readonly needsFirstSuccess: boolean
+  /** A node does its shadow run while it waits for its turn. */
+  readonly shadowsEarly: boolean
+  /** A failure in an open network holds the rollout until the signers widen it. */
+  readonly holdsForSigners: boolean
+  /** If no node can report, installations are spread over this time, so that an abort can spare some. */
+  readonly unreportedSpreadMs: number
 }
 
-type Mode =
-  | 'small'
-  | 'intermittent'
-  | 'paced'
-  | 'immediate'
-  | 'hotfix'
-  | 'checked-rollback'
-  | 'fast'
-  | 'release-command'
-  | 'lasting-hold'
-
-interface Row {
-  /** The row applies to a rollout that has all of these modes, and none of `unless`. */
-  readonly when: readonly Mode[]
-  readonly unless?: readonly Mode[]
-  readonly rules: Partial<PlanRules & JointRules>
+/** The rules that follow from who may join the network. */
+export interface NetworkRules {
+  /** The members can be listed and counted. */
+  readonly knowsMembers: boolean
+  /**
+   * Anyone can create keys in an open network, so its reports, verdicts and votes only delay a
+   * rollout. They neither end it nor speed it up, and a hold expires unless it awaits the signers.
+   */
+  readonly trustsReports: boolean
 }
 
-/** A rollout can have several modes. A later row overrides an earlier one. */
-const rows: readonly Row[] = [
-  {
-    // Too few nodes for statistics, so they queue, and each one's result matters.
-    when: ['small'],
-    rules: {
-      progress: 'by-node',
-      hasStages: false,
-      hasFixStages: false,
-      awaitsEveryMember: true,
-      checksReportCount: false,
-      turnBy: 'queue',
-      delaysHeavyNodes: false,
-      hasQuietPeriod: false,
-      hasBaseline: false,
-      enrolsBaseline: false,
-      earlySuccessBy: 'first-node',
-      firstReportSeq: reportSeq.success,
-      waivesCertificateAge: true,
-      alwaysRetries: true,
-      discountsRareFailures: false,
-      rollsBackAtAnyShare: true,
-      oneVerdictHalts: true,
-      needsSeveralVoters: false
-    }
-  },
-  {
-    // Programs that are rarely online, and never together.
-    when: ['intermittent'],
-    rules: {
-      progress: 'by-reports',
-      checksReportCount: false,
-      holdsForMoreEvidence: false,
-      turnBy: 'place',
-      claimsPlace: true,
-      enrolsBaseline: false,
-      earlySuccessBy: 'updater',
-      earlyResultSeq: reportSeq.first,
-      comparesAcrossRuns: true,
-      storesReports: true,
-      holdDelaysFirstInstall: true,
-      doubtsOutlastAge: true,
-      rollsBackAtAnyShare: true,
-      suitsRareRuns: true,
-      sizedByOnlineNodes: false,
-      rollbackPreset: 'intermittent'
-    }
-  },
-  {
-    // It widens as soon as enough clean traffic is measured, and stays ready to halt for longer.
-    when: ['paced'],
-    rules: {
-      measuredPassEndsBake: true,
-      endsBakeEarly: true,
-      growsWithSuccesses: true,
-      heldNodesGoLast: true,
-      followsFirstNode: true,
-      earlyResultSeq: reportSeq.first,
-      hasEarlyResults: true,
-      watchesAfterPass: true,
-      toleratesFailures: true,
-      haltsOnSecondFailure: false,
-      haltsAfterCompletion: true,
-      rollsBackAtAnyShare: true,
-      haltReplacesCompletion: true,
-      endsPreviousTrial: true
-    }
-  },
-  {
-    // Several nodes upgrade at once, which it makes up for by halting sooner.
-    when: ['paced', 'small'],
-    rules: {
-      presenceConfirmsTurn: true,
-      shadowsEarly: true,
-      earlyResultSeq: reportSeq.closing,
-      successCloses: true,
-      retriesAfterOthersFailed: true,
-      oneVerdictHaltsLate: true
-    }
-  },
-  {
-    // A rollback to files that were recently in service, a hotfix, or `widen --all`.
-    when: ['immediate'],
-    rules: {
-      skipsBakes: true,
-      checksReportCount: false,
-      skipsOptionalShadow: true,
-      admitsEveryNode: true,
-      needsFirstSuccess: false,
-      upgradesByHalves: true,
-      hasBriefTurns: true,
-      spreadsFollowers: false,
-      anyPeerConfirmsTurn: true,
-      shadowsEarly: false,
-      heldNodesGoLast: true,
-      earlySuccessBy: 'handover',
-      earlyResultSeq: reportSeq.closing,
-      awaitsAnalysis: false,
-      haltsOnFailureRate: true,
-      haltsAfterCompletion: true,
-      holdsOnDoubts: false,
-      skipsPreInstallChecks: true,
-      waitsForVariables: false,
-      endsPreviousTrial: true
-    }
-  },
-  { when: ['immediate'], unless: ['small', 'intermittent'], rules: { turnBy: 'half' } },
-  {
-    // `release --now`: immediate, but its files have run nowhere yet.
-    when: ['hotfix'],
-    rules: {
-      endsEarlierRollouts: true,
-      needsFirstSuccess: true,
-      provesFirstNode: true,
-      alwaysRetries: true,
-      retriesSoon: true
-    }
-  },
-  // The old files may no longer suit the database.
-  { when: ['checked-rollback'], rules: { needsFirstSuccess: true } },
-  // Two release commands must not overlap.
-  { when: ['release-command'], rules: { needsFirstSuccess: true } },
-  { when: ['lasting-hold'], rules: { holdsForSigners: true, doubtsOutlastAge: true } },
-  {
-    // For trying Upswell out: it catches only failures that show within seconds.
-    when: ['fast'],
-    rules: {
-      endsPreviousTrial: true,
-      shortensTimers: true,
-      unreportedSpreadMs: 10 * MINUTE,
-      suitsRareRuns: true,
-      rollbackPreset: 'fast'
-    }
-  }
-]
-
-const enrolled: NetworkRules = {
-  knowsMembers: true,
-  trustsSuccesses: true,
-  trustsMeasurements: true,
-  reportsCanHalt: true,
-  reportsCanStall: true,
-  reportsEndOlderRollouts: true,
-  holdsExpire: false,
-  hasVerdicts: true,
-  votesAreBinding: true,
-  waitsWhenFull: true
+export interface Rules extends PlanRules, NetworkRules {
+  /** It is paced, and the passes of others may shorten a node's wait. */
+  readonly widensOnPasses: boolean
+  /** It widens early, so failures in the hours after its completion still halt it. */
+  readonly haltsAfterCompletion: boolean
 }
 
-/**
- * The last row. Anyone can create keys in an open network, so its reports only delay a rollout.
- * They neither end it nor speed it up.
- */
-const open: NetworkRules & JointRules = {
-  knowsMembers: false,
-  trustsSuccesses: false,
-  trustsMeasurements: false,
-  reportsCanHalt: false,
-  reportsCanStall: false,
-  reportsEndOlderRollouts: false,
-  holdsExpire: true,
-  hasVerdicts: false,
-  votesAreBinding: false,
-  waitsWhenFull: false,
-  endsBakeEarly: false,
-  followsFirstNode: false,
-  haltsOnSecondFailure: true,
-  haltsAfterCompletion: false
+const resolved = {
+  asSigned: new WeakMap<Policy, PlanRules>(),
+  widened: new WeakMap<Policy, PlanRules>()
 }
-
-function modesOf(policy: Policy, isWidenedToAll: boolean): Readonly<Record<Mode, boolean>> {
-  return {
-    small: policy.plan.small,
-    intermittent: isIntermittent(policy),
-    paced: isPaced(policy),
-    immediate: isImmediate(policy) || isWidenedToAll,
-    hotfix: isHotfix(policy),
-    'checked-rollback': isCheckedRollback(policy) && !isWidenedToAll,
-    fast: isFastPlan(policy),
-    'release-command': runsReleaseCommand(policy),
-    'lasting-hold': hasLastingHold(policy)
-  }
-}
-
-const resolved = { asSigned: new WeakMap<Policy, Rules>(), widened: new WeakMap<Policy, Rules>() }
-const inOpenNetwork = new WeakMap<PlanRules, Rules>()
 
 /** The rules of a plan. A `Rollout` carries them, with the effect of `widen --all`. */
 export function planRules(policy: Policy, { isWidenedToAll = false } = {}): PlanRules {
   return cached(isWidenedToAll ? resolved.widened : resolved.asSigned, policy, () => {
-    const modes = modesOf(policy, isWidenedToAll)
-    const has = (mode: Mode): boolean => modes[mode]
-    return rows
-      .filter(({ when, unless = [] }) => when.every(has) && !unless.some(has))
-      .reduce<Rules>((all, row) => ({ ...all, ...row.rules }), { ...staged, ...enrolled })
+    const hasStages = !policy.plan.small
+    const isIntermittent = extension.isIntermittent(policy)
+    const isPaced = extension.isPaced(policy)
+    const isImmediate = extension.isImmediate(policy) || isWidenedToAll
+    const isHotfix = extension.isHotfix(policy)
+    const isFast = isFastPlan(policy)
+    // Two release commands must not overlap, and a rollback's old files may no longer suit the database.
+    const isFirstAtRisk =
+      extension.runsReleaseCommand(policy) ||
+      (extension.isCheckedRollback(policy) && !isWidenedToAll)
+    const byStages = isIntermittent ? 'place' : isImmediate ? 'half' : 'stage'
+    return {
+      turnBy: hasStages ? byStages : 'queue',
+      hasStages,
+      isIntermittent,
+      isPaced,
+      isPacedQueue: isPaced && !hasStages,
+      isImmediate,
+      widensEarly: isPaced || isImmediate,
+      isHotfix,
+      isFast,
+      needsFirstSuccess: !isImmediate || isHotfix || isFirstAtRisk,
+      shadowsEarly: isPaced && !hasStages && !isImmediate,
+      holdsForSigners: extension.hasLastingHold(policy),
+      unreportedSpreadMs: isFast ? 10 * MINUTE : HOUR
+    }
   })
 }
 
 interface Network {
   readonly isOpen: boolean
 }
+
+const enrolled: NetworkRules = { knowsMembers: true, trustsReports: true }
+const open: NetworkRules = { knowsMembers: false, trustsReports: false }
 
 export function networkRules(pool: Network): NetworkRules {
   return pool.isOpen ? open : enrolled
@@ -326,9 +121,15 @@ interface Context {
   readonly facts: { readonly rollout: { readonly rules: PlanRules } }
 }
 
+const joined = { open: new WeakMap<PlanRules, Rules>(), enrolled: new WeakMap<PlanRules, Rules>() }
+
 /** All rules of a rollout in its network. */
-export function rulesOf({ input, facts }: Context): Rules {
-  // `planRules` resolves all rules for enrolled members. Its type hides those that may differ here.
-  const rules = facts.rollout.rules as Rules
-  return input.pool.isOpen ? cached(inOpenNetwork, rules, () => ({ ...rules, ...open })) : rules
+export function rulesOf({ input: { pool }, facts: { rollout } }: Context): Rules {
+  const [plan, network] = [rollout.rules, networkRules(pool)]
+  return cached(pool.isOpen ? joined.open : joined.enrolled, plan, () => ({
+    ...plan,
+    ...network,
+    widensOnPasses: plan.isPaced && network.trustsReports,
+    haltsAfterCompletion: plan.widensEarly && network.trustsReports
+  }))
 }

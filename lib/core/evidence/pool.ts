@@ -258,7 +258,8 @@ export class Pool implements EvidencePool, PoolView {
 
   verdicts(hex: string, expired?: string): MajorityVerdict {
     const evidence = this.#rollouts.get(hex)
-    if (evidence === undefined || !networkRules(this).hasVerdicts) return { tag: 'none', voters: 0 }
+    if (evidence === undefined || !networkRules(this).trustsReports)
+      return { tag: 'none', voters: 0 }
     return evidence.reading(expired)
   }
 
@@ -415,7 +416,7 @@ export class Pool implements EvidencePool, PoolView {
   #addVerdict(evidence: Evidence): OfferResult {
     const { body, signer } = evidence
     const isCompletion = body.tag === 'verdict' && body.verdict.word === 'completed'
-    if (!isCompletion && !networkRules(this).hasVerdicts) return ignored
+    if (!isCompletion && !networkRules(this).trustsReports) return ignored
     const hex = toHex(signer)
     return this.#store(evidence, this.#rollouts.entryFor(evidence, hex)?.readVerdict(evidence, hex))
   }

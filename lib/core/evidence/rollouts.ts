@@ -11,9 +11,8 @@ import { admittedReleases, compareOrder } from '../trust/state/release-order.ts'
 import { excludedKeys, isWidenedToAll, resumeNumber } from '../trust/queries/release-permission.ts'
 import { planStages, type StagePlan, populationOf, type NodePosition } from './stage-plan.ts'
 import { type RolloutDraw, drawPosition } from './draws.ts'
-import type { PlanRules } from './mode-rules.ts'
 import type { PoolMember } from './membership/pool-member.ts'
-import { planRules } from './modes.ts'
+import { planRules, type PlanRules } from './modes.ts'
 
 /** The parameters for interpreting evidence on a release: its draw, plan and eligibility rules. */
 export interface Rollout {
@@ -56,7 +55,7 @@ function buildRollout(trustState: TrustState, known: KnownRelease): Rollout {
   const resume = resumeNumber(trustState, id)
   const issuedMs = body.head.issuedMs
   const rules = planRules(body.policy, { isWidenedToAll: isWidenedToAll(trustState, id) })
-  const waived = rules.waivesCertificateAge || issuedMs - foundedMs(trustState) < youngNetworkMs
+  const waived = !rules.hasStages || issuedMs - foundedMs(trustState) < youngNetworkMs
   const previous = admittedReleases(trustState, body.channel).find(
     (other) => compareOrder(other.body, body) < 0
   )

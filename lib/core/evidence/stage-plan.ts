@@ -32,7 +32,7 @@ export interface PlannedStage extends Omit<Stage, 'sharePpm'> {
 
 /** The stages of a release. Every node derives the same ones from the signed plan. */
 export interface StagePlan {
-  readonly hasBaseline: boolean
+  readonly hasStages: boolean
   /** Fleet size as signed. */
   readonly nodes: number
   readonly list: readonly PlannedStage[]
@@ -53,7 +53,7 @@ const extraReportersMax = 7_200
 export function planStages(policy: Policy): StagePlan {
   const { plan } = policy
   const { nodes, holdBackPpm } = plan
-  const { hasBaseline, awaitsEveryMember } = planRules(policy)
+  const { hasStages } = planRules(policy)
   const ends: U64[][] = [[0n], [0n]]
   const steps = [0, 0]
   const reachedPpm = [0, 0]
@@ -64,7 +64,7 @@ export function planStages(policy: Policy): StagePlan {
     const limitPpm = PPM - holdBackPpm
     const isLast = stage.sharePpm === PPM
     // Without the hold-back, the last stage would have no baseline nodes to compare with.
-    const holdsBack = hasBaseline && isLast && nodes * holdBackPpm >= PPM && limitPpm > previousPpm
+    const holdsBack = hasStages && isLast && nodes * holdBackPpm >= PPM && limitPpm > previousPpm
     const reachPpm = holdsBack ? limitPpm : stage.sharePpm
     reachedPpm[population] = stage.sharePpm
     const step = (steps[population] = (steps[population] ?? 0) + 1)
@@ -72,7 +72,7 @@ export function planStages(policy: Policy): StagePlan {
     const widthPpm = reachPpm - previousPpm
     const reporters = stage.maxCanaries + stage.maxBaseline
     const canDouble =
-      !awaitsEveryMember &&
+      hasStages &&
       2 * reporters <= stageReportersMax &&
       extraReporters + reporters <= extraReportersMax
     if (canDouble) extraReporters += reporters
@@ -82,26 +82,24 @@ export function planStages(policy: Policy): StagePlan {
       population,
       step,
       bakeMs: stage.bakeMs,
-      maxCanaries: awaitsEveryMember ? smallReportersMax : stage.maxCanaries,
+      maxCanaries: hasStages ? stage.maxCanaries : smallReportersMax,
       maxBaseline: stage.maxBaseline,
       minCanaries: stage.minCanaries,
       minBaseline: stage.minBaseline,
       approve: stage.approve,
       widthPpm,
       reachPpm,
-      canaryCutoff: awaitsEveryMember
-        ? rankSpace
-        : reporterCutoff(stage.maxCanaries, nodes, widthPpm),
+      canaryCutoff: hasStages ? reporterCutoff(stage.maxCanaries, nodes, widthPpm) : rankSpace,
       baselineCutoff: reporterCutoff(stage.maxBaseline, nodes, PPM - reachPpm),
-      maxCanariesOnHold: awaitsEveryMember ? smallReportersMax : factor * stage.maxCanaries,
+      maxCanariesOnHold: hasStages ? factor * stage.maxCanaries : smallReportersMax,
       maxBaselineOnHold: factor * stage.maxBaseline,
-      canaryCutoffOnHold: awaitsEveryMember
-        ? rankSpace
-        : reporterCutoff(factor * stage.maxCanaries, nodes, widthPpm),
+      canaryCutoffOnHold: hasStages
+        ? reporterCutoff(factor * stage.maxCanaries, nodes, widthPpm)
+        : rankSpace,
       baselineCutoffOnHold: reporterCutoff(factor * stage.maxBaseline, nodes, PPM - reachPpm)
     }
   })
-  return { hasBaseline, nodes, list, ends }
+  return { hasStages, nodes, list, ends }
 }
 
 /**
@@ -130,7 +128,7 @@ export function armOf(
 ): Arm | null {
   const planned = stagePlan.list[stage - 1]
   if (planned === undefined || planned.population !== population) return null
-  if (!stagePlan.hasBaseline) return 'canary'
+  if (!stagePlan.hasStages) return 'canary'
   const ends = stagePlan.ends[population] ?? []
   const boundary = (step: number) => (step <= 0 ? 0n : (ends[step] ?? rankSpace))
   if (u >= boundary(planned.step - lag)) return 'baseline'

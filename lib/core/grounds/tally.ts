@@ -14,7 +14,7 @@ import {
   type Reporter
 } from '../evidence/reports/reporter.ts'
 import type { Result } from '../evidence/reports/result.ts'
-import type { PlanRules } from '../evidence/mode-rules.ts'
+import type { PlanRules } from '../evidence/modes.ts'
 
 type Nodes = readonly Reporter[]
 

@@ -74,7 +74,7 @@ export function precedentEvents(
   const hex = toHex(fromZ32(op.release))
   const rules = rolloutsOf(trustState).get(hex)?.rules
   // A statistical gate compares single attempts with those of the baseline nodes.
-  if (rules === undefined || !(rules.awaitsEveryMember || rules.alwaysRetries)) return []
+  if (rules === undefined || (rules.hasStages && !rules.isHotfix)) return []
   const hasWorked = pool.reporters(hex).some(hasSucceeded)
   return hasWorked ? [{ tag: 'worked-elsewhere', release: op.release }] : []
 }
@@ -174,7 +174,7 @@ function trialEvents(
   if (compareToInstalled(next.body, current.body) <= 0) return isStopped ? [{ tag: 'keep' }] : []
   if (state.op?.from === null || (isStopped && !canRollBack(state))) return [{ tag: 'keep' }]
   const rules = rolloutsOf(trustState).get(toHex(about))?.rules ?? planRules(next.body.policy)
-  if (!rules.endsPreviousTrial && !needsFix) return []
+  if (!rules.widensEarly && !rules.isFast && !needsFix) return []
   const isOver =
     completed.some((id) => toZ32(id) === running) || supersededReleases(trustState).has(running)
   // A channel has one live rollout, so the earlier one has given way. After a halt, a rollback is due.

@@ -29,7 +29,7 @@ import { mapTimes, type TimeMap } from '../../core/base/map-times.ts'
 import { shiftCutoverTimes } from '../../core/cutover/shift-times.ts'
 import { findArtifact } from '../../core/records/authority/platforms.ts'
 import { rolloutsOf } from '../../core/evidence/rollouts.ts'
-import type { PlanRules } from '../../core/evidence/mode-rules.ts'
+import type { PlanRules } from '../../core/evidence/modes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
@@ -337,7 +337,7 @@ export class CutoverExecutor {
         const rules = this.#rulesOf(release)
         // A jail can show nothing new about a release that has already served here.
         const isRetry = rules?.shadowsEarly === true && release in this.#persisted.attempts
-        const skipsChecks = isRetry || isInOutage || rules?.skipsPreInstallChecks === true
+        const skipsChecks = isRetry || isInOutage || rules?.isImmediate === true
         const facts = { mayPause, mustStopFirst, needsReleaseCommand, skipsChecks }
         await this.step({ tag: 'confirmed', op, ...facts })
       })

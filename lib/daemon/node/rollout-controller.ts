@@ -332,9 +332,7 @@ export class RolloutController {
     const { services, executor, operator } = this.#deps
     const isForced = operator.overrides.now.includes(event.release)
     const rollout = services.pool.rollout(toHex(fromZ32(event.release)))
-    return (
-      executor.state.pointer === null || (!isForced && (rollout?.rules.waitsForVariables ?? true))
-    )
+    return executor.state.pointer === null || (!isForced && rollout?.rules.isImmediate !== true)
   }
 
   /** Until the first install, finds out which releases the node can obtain. */

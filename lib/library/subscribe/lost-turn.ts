@@ -35,7 +35,7 @@ export function findObstacle({ input, decision }: Decided, release: string): str
     'requirements'
   ]
   // Such a rollout counts its places, and cannot wait for a download to be used.
-  if (input.pool.rollout(toHex(id))?.rules.claimsPlace === true) blocking.push('place', 'gate')
+  if (input.pool.rollout(toHex(id))?.rules.isIntermittent === true) blocking.push('place', 'gate')
   const unmet = decision.conditions.find(
     (entry) => entry.ok === false && blocking.includes(entry.id)
   )

@@ -16,7 +16,7 @@ export function restoreReceipts(pool: Pool, { runs }: RolloutMemory, stored: Rec
   const receipts = new Map<string, number>()
   for (const [hex, { phase, resume }] of Object.entries(runs)) {
     const isOver = phase === 'completed' || phase === 'halted' || phase === 'ended'
-    if (isOver || pool.rollout(hex)?.rules.awaitsEveryMember !== true) continue
+    if (isOver || pool.rollout(hex)?.rules.hasStages !== false) continue
     const prefix = `${hex.slice(0, 16)} ${resume} `
     for (const [key, atMs] of Object.entries(stored)) {
       if (key.startsWith(prefix)) receipts.set(key, atMs)

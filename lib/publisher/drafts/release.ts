@@ -204,7 +204,7 @@ function planOf({ policy, packs, rollsBack }: Proposal): Policy {
     })
   }
   const isVerified =
-    verified.length > 0 && !(rollsBack !== undefined && !planRules(policy).awaitsAnalysis)
+    verified.length > 0 && !(rollsBack !== undefined && planRules(policy).isImmediate)
   return { ...policy, ext: isVerified ? withVerify(ext) : ext }
 }
 

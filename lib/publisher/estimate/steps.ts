@@ -4,8 +4,7 @@
  */
 import { PPM } from '../../core/base/units.ts'
 import { thresholdq } from '../../core/evidence/fixed-point.ts'
-import type { NetworkRules } from '../../core/evidence/mode-rules.ts'
-import { planRules } from '../../core/evidence/modes.ts'
+import { planRules, type NetworkRules } from '../../core/evidence/modes.ts'
 import { planStages } from '../../core/evidence/stage-plan.ts'
 import { hasVerify, workChecksOf } from '../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
@@ -42,20 +41,19 @@ export interface Step {
 /** Each stage, or each step of a small plan. */
 export function estimateSteps(signed: Policy, known: KnownFleet): readonly Step[] {
   const { policy, fleet } = forPrograms(signed, known)
-  const { hasStages, progress, skipsBakes } = planRules(policy)
+  const { hasStages, isIntermittent, isImmediate } = planRules(policy)
   const planned = stepDurationsMs(policy, fleet)
-  const durations = hasStages && !skipsBakes ? withHolds(policy, fleet, planned) : planned
+  const durations = hasStages && !isImmediate ? withHolds(policy, fleet, planned) : planned
   const widths = hasStages ? [] : stepWidths(policy, fleet)
   const first = durations.findIndex((ms) => ms > 0)
   const prepareMs = (isFirst: boolean): number => {
-    if (skipsBakes || hasStages) return 0
-    const isConfirmed = !isFirst && fleet.network?.trustsSuccesses === false
+    if (isImmediate || hasStages) return 0
+    const isConfirmed = !isFirst && fleet.network?.trustsReports === false
     return preparationMs(policy, { isFirst }) + (isConfirmed ? policy.gate.settleMs : 0)
   }
   return durations.map((plannedMs, i) => {
     const width = widths[i] ?? 0
-    if (progress === 'by-reports' || plannedMs === 0)
-      return { width, durationMs: plannedMs, leadMs: 0 }
+    if (isIntermittent || plannedMs === 0) return { width, durationMs: plannedMs, leadMs: 0 }
     const beforeMs = prepareMs(i === first)
     const durationMs = Math.max(plannedMs, beforeMs + slowResultMs(policy, fleet, i === first))
     const { handoverMs } = fleet
@@ -80,7 +78,7 @@ function forPrograms(policy: Policy, fleet: KnownFleet): { policy: Policy; fleet
 function slowResultMs(policy: Policy, fleet: KnownFleet, isFirst: boolean): number {
   const { rises, programs, traffic } = fleet
   const settings = analysisSettings(policy)
-  const { awaitsAnalysis, hasEarlyResults } = planRules(policy)
+  const { isImmediate, isPaced } = planRules(policy)
   const risesMs =
     rises === null || rises === 'unknown'
       ? 0
@@ -89,16 +87,16 @@ function slowResultMs(policy: Policy, fleet: KnownFleet, isFirst: boolean): numb
           { ...rises, awaited: 2 },
           { ageMs: 0, isFirst: goesFirst(fleet, isFirst) }
         )
-  if (!awaitsAnalysis) return risesMs
+  if (isImmediate) return risesMs
   if (programs !== null) return programResultMs(policy, programs.readingGapMs, isFirst)
   // An analysis has a shortest period, which outlasts the checkpoints of plan `fast`.
   const hasRequests = traffic.some((rate) => rate > 0) && settings.policy !== 'off'
-  return Math.max(risesMs, hasRequests && !hasEarlyResults ? settings.periodMs : 0)
+  return Math.max(risesMs, hasRequests && !isPaced ? settings.periodMs : 0)
 }
 
 /** In an open network a success may be forged, so every node acts as the first. */
 export function goesFirst({ network }: KnownFleet, isFirstStep: boolean): boolean {
-  return isFirstStep || network?.trustsSuccesses === false
+  return isFirstStep || network?.trustsReports === false
 }
 
 /** How much longer a node waits for rises. Of a hotfix, only the first does, during its grace time. */
@@ -108,9 +106,9 @@ export function riseResultMs(
   { ageMs, isFirst }: { readonly ageMs: number; readonly isFirst: boolean }
 ): number {
   const settings = analysisSettings(policy)
-  const { awaitsAnalysis, provesFirstNode } = planRules(policy)
-  const hotfixMs = provesFirstNode && isFirst ? settings.maxWarmUpMs : 0
-  const limitMs = awaitsAnalysis ? 2 * settings.extendedMs : hotfixMs
+  const { isImmediate, isHotfix } = planRules(policy)
+  const hotfixMs = isHotfix && isFirst ? settings.maxWarmUpMs : 0
+  const limitMs = isImmediate ? hotfixMs : 2 * settings.extendedMs
   return Math.min(riseWaitMs(rises, ageMs, settings), Math.max(0, limitMs - ageMs))
 }
 
@@ -135,7 +133,7 @@ function withHolds(
   fleet: KnownFleet,
   planned: readonly number[]
 ): readonly number[] {
-  if (!planRules(policy).holdsForMoreEvidence) return planned
+  if (planRules(policy).isIntermittent) return planned
   const { list } = planStages(policy)
   const isHeld = list.map(({ population, reachPpm }, i) => {
     const stepPpm = list[i + 1]?.widthPpm ?? 0
@@ -155,7 +153,7 @@ function withHolds(
 
 /** A node of a later stage does not wait for the requests that a measurement needs. */
 function hasMeasuredPasses(policy: Policy, fleet: KnownFleet, stage: number): boolean {
-  if (fleet.network?.trustsSuccesses === false) return false
+  if (fleet.network?.trustsReports === false) return false
   if (hasVerify(policy) || workChecksOf(policy) === 'active') return true
   const settings = analysisSettings(policy)
   const limitMs = stage === 0 ? undefined : settings.laterResults.at(-1)?.afterMs
@@ -204,8 +202,8 @@ export function withGap<T extends Pick<FleetPace, 'rises'>>(fleet: T, factor: nu
 
 /** The time of a whole rollout. */
 export function estimateRollout(policy: Policy, fleet: KnownFleet): Range {
-  const { awaitsAnalysis, provesFirstNode } = planRules(policy)
-  const rises = awaitsAnalysis || provesFirstNode ? fleet.rises : null
+  const { isImmediate, isHotfix } = planRules(policy)
+  const rises = !isImmediate || isHotfix ? fleet.rises : null
   return rangeOf(rises, 2 * estimateSteps(policy, fleet).length, (factor) =>
     totalMs(estimateSteps(policy, withGap(fleet, factor)))
   )

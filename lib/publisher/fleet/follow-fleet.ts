@@ -17,8 +17,11 @@ export function isFirstInstall(fleet: FleetKnowledge, facts: ReleaseFacts): bool
 
 /** Whether the observer has found a staged rollout complete that most members have yet to take. */
 export function isAheadOfFleet(fleet: FleetKnowledge, facts: ReleaseFacts): boolean {
-  const hasStages = !isFirstInstall(fleet, facts) && facts.rollout.rules.progress === 'by-stage'
-  return hasStages && networkRules(fleet.pool).hasVerdicts && awaitsMostMembers(fleet, facts)
+  const hasStages =
+    !isFirstInstall(fleet, facts) &&
+    facts.rollout.rules.hasStages &&
+    !facts.rollout.rules.isIntermittent
+  return hasStages && networkRules(fleet.pool).trustsReports && awaitsMostMembers(fleet, facts)
 }
 
 function hasBegun(fleet: FleetKnowledge, facts: ReleaseFacts): boolean {
@@ -64,7 +67,8 @@ export function followFleet(
 
 /** An open network has no verdicts on stages. One report cannot show that a stage has opened. */
 function reportedStage(pool: PoolView, { hex, rollout }: ReleaseFacts): number {
-  if (networkRules(pool).hasVerdicts || rollout.rules.progress !== 'by-stage') return 0
+  if (networkRules(pool).trustsReports || !rollout.rules.hasStages || rollout.rules.isIntermittent)
+    return 0
   const { stages } = pool.aggregate(hex)
   const opened = rollout.stagePlan.list.findLast(
     ({ stage, minCanaries }) => (stages[stage]?.canaries ?? 0) >= Math.max(2, minCanaries / 2)

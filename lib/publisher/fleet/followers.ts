@@ -80,7 +80,7 @@ function describeSpread(
 ): string {
   const urgency = { isRollback }
   const plannedMs = isUrgent(policy, urgency) ? 0 : followerSpreadOf(policy)
-  const isHurried = widenedMs > -Infinity && (isRollback || !rules.spreadsFollowers)
+  const isHurried = widenedMs > -Infinity && (isRollback || rules.isImmediate)
   if (isHurried || plannedMs + countSpreadMs(total, policy, urgency) === 0) return ''
   return `; they upgrade within ${formatDuration(followersDurationMs(policy, total, urgency))} after the members`
 }

@@ -33,7 +33,6 @@ import { evictOldest } from '../../core/base/collections.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { releaseInService } from '../../core/rollout/outcome/in-service.ts'
-import type { NetworkRules } from '../../core/evidence/mode-rules.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { PublisherContext } from '../context.ts'
 import { readKnownNodes } from '../members/known-nodes.ts'
@@ -69,7 +68,7 @@ import { thisPlatform } from '../pack/platform.ts'
 import type { PublisherPeer } from '../network/publisher-peer.ts'
 import { type FleetKnowledge, outcomeOf } from '../../core/rollout/outcome/outcome.ts'
 import { intermittentProgress } from '../../core/rollout/outcome/intermittent-progress.ts'
-import { networkRules } from '../../core/evidence/modes.ts'
+import { networkRules, type NetworkRules } from '../../core/evidence/modes.ts'
 import { summarizeFollowers } from './followers.ts'
 import { followFleet, isAheadOfFleet, isFirstInstall } from './follow-fleet.ts'
 import { summarizeRollout } from './rollout-summary.ts'
@@ -226,14 +225,14 @@ export class RolloutObserver {
     }
     const canaries = pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
     const failed = canaries.filter((node) => node.result.kind === 'failed' || isRetrying(node))
-    const { hasStages, progress } = facts.rollout.rules
+    const { hasStages, isIntermittent } = facts.rollout.rules
     const sinceMs = !hasStages
       ? Math.max(0, ...canaries.map(({ receivedMs }) => receivedMs))
       : memory.runs[facts.hex]?.staged.bakeMs
     const isAhead = view.phase === 'completed' && this.outcomeOf(facts.known) === null
     const phase = isAhead ? 'baking' : view.phase
     const shown = { ...view, phase, failures: Math.max(view.failures, failed.length) }
-    if (progress === 'by-reports') {
+    if (isIntermittent) {
       const elapsedMs = Math.max(0, nowMs - intermittentProgress(input, facts).openedMs)
       return { facts, view: shown, elapsedMs, network }
     }
@@ -343,7 +342,7 @@ export class RolloutObserver {
         release,
         outcome: outcome ?? (isFirst ? 'completed' : null),
         stage: view.stage,
-        admitsEveryNode: rollout.rules.admitsEveryNode,
+        admitsEveryNode: rollout.rules.isImmediate,
         retrying: new Set(retrying.map(({ key }) => toZ32(key)))
       },
       inService: inService === undefined ? null : { release: inService, forMs: nowMs - sinceMs },
@@ -552,7 +551,7 @@ export function isCompletedOnMostNodes(
   { id, hex, aborted }: ReleaseFacts,
   nodes: readonly NodeRow[]
 ): boolean {
-  if (aborted || networkRules(pool).hasVerdicts) return false
+  if (aborted || networkRules(pool).trustsReports) return false
   const signers = new Set(pool.finalVerdicts(hex).completed.map(({ key }) => toZ32(key)))
   const answering = nodes.filter(({ state }) => state !== 'offline' && state !== 'unknown')
   const users = answering.filter(({ key, release }) => release === toZ32(id) && signers.has(key))

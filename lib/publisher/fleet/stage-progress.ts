@@ -1,8 +1,7 @@
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatShare } from '../../core/base/quantities.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
-import type { NetworkRules } from '../../core/evidence/mode-rules.ts'
-import { planRules } from '../../core/evidence/modes.ts'
+import { planRules, type NetworkRules } from '../../core/evidence/modes.ts'
 import type { Rollout } from '../../core/evidence/rollouts.ts'
 import type { RisePace } from '../../core/records/node-pace.ts'
 import { ampleTraffic, noTraffic } from '../../core/rollout/plan/duration.ts'
@@ -83,8 +82,8 @@ function timeLeftMs(input: KnownInput, steps: readonly Step[]): number | null {
   const { rollout, state, step, rises } = input
   if ((state !== 'filling' && state !== 'baking') || step?.isInDoubt === true) return null
   const current = currentStep(input, steps)
-  const { awaitsAnalysis, provesFirstNode } = planRules(rollout.policy)
-  const mayWait = awaitsAnalysis || (provesFirstNode && goesFirst(input, input.view.good === 0))
+  const { isImmediate, isHotfix } = planRules(rollout.policy)
+  const mayWait = !isImmediate || (isHotfix && goesFirst(input, input.view.good === 0))
   const awaited = Math.max(0, ...(step?.rises ?? []).map((one) => one.rises.awaited))
   const later = 2 * (steps.length - current - (step?.hasUnstarted === false ? 1 : 0))
   const range = rangeOf(mayWait ? rises : null, awaited + later, (factor) => {
@@ -99,7 +98,7 @@ function timeLeftMs(input: KnownInput, steps: readonly Step[]): number | null {
 function stepLeftMs(input: KnownInput, steps: readonly Step[], current: number): number | null {
   const { rollout, step, view, nodes } = input
   const { policy } = rollout
-  const { hasStages, successCloses, progress } = planRules(policy)
+  const { hasStages, isPacedQueue, isIntermittent } = planRules(policy)
   const { resultsInMs = null, hasUnstarted = false, isUntimed = false } = step ?? {}
   const whole = steps[current] ?? { durationMs: 0, leadMs: 0 }
   // The nodes that have begun say themselves which rises they await.
@@ -112,13 +111,13 @@ function stepLeftMs(input: KnownInput, steps: readonly Step[], current: number):
   if (!hasStages && (hasUnstarted || isBetweenSteps))
     return whole.durationMs - (hasUnstarted ? Math.min(whole.leadMs, input.elapsedMs) : 0)
   // The nodes of an intermittent stage come and go, so their ages say nothing about its start.
-  const runningMs = progress === 'by-reports' ? null : (step?.runningMs ?? null)
+  const runningMs = isIntermittent ? null : (step?.runningMs ?? null)
   const spentMs = Math.max(input.elapsedMs, runningMs === null ? 0 : leadMs + runningMs)
   const plannedMs = (hasStages && hasUnstarted ? whole.durationMs : durationMs) - spentMs
   const leftMs = Math.max(
     risesMs,
     resultsInMs ?? 0,
-    resultsInMs !== null && successCloses ? 0 : plannedMs
+    resultsInMs !== null && isPacedQueue ? 0 : plannedMs
   )
   if (leftMs > 0) return leftMs + (step === undefined ? 0 : syncMs)
   return isUntimed ? null : 0
@@ -142,7 +141,7 @@ function isOverdue(
   current: number
 ): boolean {
   // An intermittent stage counts from its planned opening, which slow earlier stages have missed.
-  if (planRules(rollout.policy).progress === 'by-reports')
+  if (planRules(rollout.policy).isIntermittent)
     return elapsedMs > 2 * totalMs(steps.slice(0, current + 1))
   return elapsedMs > 2 * (steps[current]?.durationMs ?? 0) + MINUTE
 }

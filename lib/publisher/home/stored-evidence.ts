@@ -51,7 +51,7 @@ export async function rememberInService(
   trustState: TrustState,
   pool: Pool
 ): Promise<void> {
-  if (networkRules(pool).hasVerdicts) return
+  if (networkRules(pool).trustsReports) return
   const { disk, clock, paths } = publisher
   const before = await readInService(publisher)
   const fleet = { trustState, pool, nowMs: clock.wallMs() }

@@ -126,7 +126,8 @@ export async function draftRelease(
   if (warning !== null && policy.plan.nodes === nodes) operation.out.warn(warning)
   if (request.counted && request.nodes === null && policy.plan.nodes === nodes)
     reportSilence(operation, request.counted, publisher.clock.wallMs())
-  if (size.isIntermittent === true && !planRules(policy).suitsRareRuns)
+  const rules = planRules(policy)
+  if (size.isIntermittent === true && !rules.isIntermittent && !rules.isFast)
     operation.out.warn(
       'the nodes are rarely online, so this plan will take far longer than it says; use --plan intermittent'
     )
@@ -184,7 +185,7 @@ async function toProposal(
     (await chooseKind(publisher, trustState, { ...request, channel, policy: plan.policy }))
   // In a small plan, nodes on 0.2.0+253e776 never report on a release that fixes theirs.
   const isImmediate = request.isImmediate === true
-  const field = !planRules(plan.policy).hasFixStages || isImmediate ? 'supersedes' : 'fixes'
+  const field = !planRules(plan.policy).hasStages || isImmediate ? 'supersedes' : 'fixes'
   const signed = isImmediate
     ? withoutStages(plan.policy)
     : protectOpenNetwork(trustState.trust?.body.membership, plan)
@@ -208,7 +209,7 @@ async function toProposal(
   const hasRollout = admittedReleases(trustState, channel).length > 0
   const isForCountedNode =
     hasRollout &&
-    planRules(policy).sizedByOnlineNodes &&
+    !planRules(policy).isIntermittent &&
     plan.policy.plan.nodes <= 1 &&
     request.nodes === null
   const reporters = isForCountedNode

@@ -170,7 +170,7 @@ export function renumber(
 function byPriority(trustState: TrustState, a: KnownRelease, b: KnownRelease): number {
   const isRepair = (known: KnownRelease): number =>
     Number(
-      planRules(known.body.policy).endsEarlierRollouts ||
+      planRules(known.body.policy).isHotfix ||
         (known.body.fixes ?? rolledBackBy(trustState, known)) !== null
     )
   return (

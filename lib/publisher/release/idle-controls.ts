@@ -136,13 +136,13 @@ function whyPlanStays(
 ): string | null {
   const { rules } = facts.rollout
   // In an open network, each widen accepts the failures up to its date.
-  if (!networkRules(fleet.pool).reportsCanHalt && unacceptedFailures(fleet, facts).length > 0)
+  if (!networkRules(fleet.pool).trustsReports && unacceptedFailures(fleet, facts).length > 0)
     return null
   const canaries = fleet.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
   if (target === 'all' && canaries.some(isRetrying)) return null
   // The first node of a hotfix can hold the others back.
   if (facts.widenTo === 0 && canaries.some(({ result }) => result.kind === 'doubt')) return null
-  if (rules.admitsEveryNode) return 'every node may already upgrade'
+  if (rules.isImmediate) return 'every node may already upgrade'
   if (target === 'all') return null
   const finish = `to finish it now, run: ota-publish widen ${toShortZ32(facts.id)} --all`
   const stage = Math.max(1, target)
@@ -152,9 +152,8 @@ function whyPlanStays(
   if (!rules.hasStages)
     return `the rollout goes node by node, and nothing is known to block it; ${finish}`
   // An intermittent plan fills a stage with nodes from later ones.
-  const isReached =
-    rules.progress === 'by-reports'
-      ? intermittentProgress(fleet, facts).stage.stage >= stage
-      : canaries.some((node) => node.stage >= stage)
+  const isReached = rules.isIntermittent
+    ? intermittentProgress(fleet, facts).stage.stage >= stage
+    : canaries.some((node) => node.stage >= stage)
   return isReached ? `the rollout has already reached stage ${stage}; ${finish}` : null
 }

@@ -151,7 +151,7 @@ function unresolvedVerdict(
   const { failureMs, questionMs } = status.unresolved
   const hasFailure = failureMs >= unresolvedMs[when]
   // A question ends by itself, except in a hotfix.
-  const countsQuestion = when === 'atTimeout' || planRules(release.body.policy).provesFirstNode
+  const countsQuestion = when === 'atTimeout' || planRules(release.body.policy).isHotfix
   if (!hasFailure && !(countsQuestion && questionMs >= unresolvedMs[when])) return null
   const advice = hasFailure
     ? `It has not passed, but an outage would look the same, so the nodes keep trying. For their state, run: ota-publish nodes. If the release is at fault, run: ota-publish abort ${toShortZ32(release.id)}`

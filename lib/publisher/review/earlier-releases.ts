@@ -53,7 +53,7 @@ export async function findEarlierReleases(
   )
   const isRollback = ended !== null && hasCarried(trustState, release)
   if (!isRollback) {
-    const isQueued = ended === null && !planRules(release.policy).endsEarlierRollouts
+    const isQueued = ended === null && !planRules(release.policy).isHotfix
     const awaited = isQueued ? coming[0] : undefined
     return {
       previous,

@@ -47,8 +47,8 @@ export function describeJudging(subject: Subject): readonly string[] {
   const { otaJson, policy } = subject
   const isData = isDataRelease(otaJson)
   if (isData && otaJson.activate === undefined) return []
-  const { awaitsAnalysis, provesFirstNode } = planRules(policy)
-  const isRollback = !awaitsAnalysis && !provesFirstNode
+  const { isImmediate, isHotfix } = planRules(policy)
+  const isRollback = isImmediate && !isHotfix
   const declared = isRollback ? [] : [readings(subject), peerTest(subject)]
   const verify = { ...none, active: hasVerify(policy) ? ['verify.run'] : [] }
   const all = [ownChecks(subject), planMetrics(subject), verify, ...declared]
@@ -91,7 +91,7 @@ function risingReadings(otaJson: OtaJson): readonly string[] {
 /** Null if no node will wait noticeably for one of these readings to rise. */
 function describeRises(subject: Subject, names: readonly string[]): string | null {
   const { rises } = expectedPace(subject)
-  const waits = planRules(subject.policy).awaitsAnalysis
+  const waits = !planRules(subject.policy).isImmediate
     ? 'each step waits for two rises'
     : `the first node waits up to ${formatDuration(analysisSettings(subject.policy).maxWarmUpMs)} for two rises`
   if (rises === null || names.length === 0) return null
@@ -109,13 +109,13 @@ export function describeDelays(subject: Subject): readonly string[] {
 function awaitsMember({ policy, previous, isOpen, nodes = [] }: Subject): boolean {
   const online = nodes.filter(({ state }) => state !== 'offline')
   if (isOpen || previous === 'none' || online.length === 0) return false
-  return planRules(policy).awaitsEveryMember && !online.some(({ member }) => member)
+  return !planRules(policy).hasStages && !online.some(({ member }) => member)
 }
 
 function describeCheckDelays(subject: Subject): readonly string[] {
   const { otaJson, policy } = subject
-  const { awaitsAnalysis, provesFirstNode } = planRules(policy)
-  if (!(awaitsAnalysis || provesFirstNode) || subject.previous === 'none') return []
+  const { isImmediate, isHotfix } = planRules(policy)
+  if ((isImmediate && !isHotfix) || subject.previous === 'none') return []
   const compared = readings(subject).active
   const working = declaredReadings(otaJson).filter(
     ({ name, bad }) => bad === 'down' && compared.includes(`metric ${name}`)
@@ -123,7 +123,7 @@ function describeCheckDelays(subject: Subject): readonly string[] {
   const rising = risingReadings(otaJson).filter((name) => compared.includes(`metric ${name}`))
   const rises = describeRises(subject, rising)
   if (rises !== null) return [rises]
-  const isAssumed = awaitsAnalysis && workChecksOf(policy) === 'active' && !hasVerify(policy)
+  const isAssumed = !isImmediate && workChecksOf(policy) === 'active' && !hasVerify(policy)
   if (!isAssumed || working.length + peerTest(subject).active.length > 0) return []
   const unchecked = { ...policy, ext: withWorkChecks(policy.ext, false) }
   const minutes = Math.ceil(expectedDuration(unchecked).withoutTrafficMs / MINUTE)

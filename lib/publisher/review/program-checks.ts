@@ -32,8 +32,8 @@ export function describeProgramJudging(subject: Subject): readonly string[] {
   if (previous === 'none' || (programs.length === 0 && !(isUnknown && mayBeForPrograms))) return []
   const where = `in ${isUnknown ? 'programs' : pluralize(programs.length, 'program')} with the library`
   const { policy: analysis, metrics } = analysisSettings(policy)
-  const { awaitsAnalysis, provesFirstNode } = planRules(policy)
-  if (analysis === 'off' || (!awaitsAnalysis && !provesFirstNode))
+  const { isImmediate, isHotfix } = planRules(policy)
+  if (analysis === 'off' || (isImmediate && !isHotfix))
     return [`${where}, only by ${always}: this plan waits for no metric`]
   const planned = metrics
     .filter(({ name }) => name !== errorsMetric.name)

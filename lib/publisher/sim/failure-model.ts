@@ -192,7 +192,7 @@ export class FailureModel {
   hasShadowInTurn(starts: number): boolean {
     const { policy, rules } = this.#rollout
     const isRetry = rules.shadowsEarly && starts > 0
-    return policy.approvals.shadow !== 'off' && !rules.skipsPreInstallChecks && !isRetry
+    return policy.approvals.shadow !== 'off' && !rules.isImmediate && !isRetry
   }
 
   /** A shadow takes the startup time plus the plan's observation time. */

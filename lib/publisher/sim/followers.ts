@@ -101,7 +101,7 @@ export class SimFollowers {
 
   #turnMs({ key }: Agent, { stage, startMs, learnedMs }: Run): number {
     const { draw, stagePlan, policy, rules } = this.#deps.rollout
-    const bakeMs = rules.hasBriefTurns ? 0 : (stagePlan.list[stage - 1]?.bakeMs ?? 0)
+    const bakeMs = rules.isImmediate ? 0 : (stagePlan.list[stage - 1]?.bakeMs ?? 0)
     const windowMs = (bakeMs * policy.plan.jitter) / 1_000
     return (learnedMs ?? startMs) + jitterMs({ draw, stage, nodeKey: key }, windowMs)
   }

@@ -97,7 +97,7 @@ export class Simulation {
     this.#fleet = new SimFleet(nodes, salt, this.network)
     const sideDeps = { fleet: this.#fleet, salt, tiers: options.tiers ?? noTiers }
     this.#topology = new Topology(options, () => new PartitionSide(rollout, this.network, sideDeps))
-    this.#wakesAll = options.asksAll === true || rollout.rules.awaitsEveryMember
+    this.#wakesAll = options.asksAll === true || !rollout.rules.hasStages
     const { settleMs, checkpointsMs } = policy.gate
     const longestMs = rollout.rules.hasStages ? tickMsMax.stages : tickMsMax.queue
     const finest = Math.min(longestMs, settleMs / 2, (checkpointsMs[0] ?? Infinity) / 4)
@@ -253,8 +253,7 @@ export class Simulation {
     if (isMain) this.#noteBlock(view, nowMs)
     if (isMain && hasChanged) this.#followers.onChange(nowMs)
     if (this.#wakesAll) {
-      if (hasChanged || (hasNewEvidence && this.#rollout.rules.awaitsEveryMember))
-        this.#stepAll(nowMs)
+      if (hasChanged || (hasNewEvidence && !this.#rollout.rules.hasStages)) this.#stepAll(nowMs)
       return
     }
     if (!hasChanged) return
@@ -455,7 +454,7 @@ export class Simulation {
       watcher.nextMs = simEpochMs
       agents.push(watcher)
     }
-    if (this.#rollout.rules.awaitsEveryMember) this.#countMembers()
+    if (!this.#rollout.rules.hasStages) this.#countMembers()
     if (this.#wakesAll) for (let i = 0; i < this.#fleet.size; i++) turns.push(i)
     else turns.push(...this.#topology.main.planner.voters)
   }

@@ -1,7 +1,7 @@
 /** Inverts a rule of the table of modes, and runs the test that must notice. */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import type { Rules } from '../../../lib/core/evidence/mode-rules.ts'
+import type { Rules } from '../../../lib/core/evidence/modes.ts'
 import { distPath, repoRoot } from '../../support/paths.ts'
 import { parseTap } from '../../support/run/tap.ts'
 import type { Mutant } from './mutant.ts'
@@ -13,14 +13,23 @@ export function isRule(name: string): name is keyof Rules {
   return Object.hasOwn(ruleTests, name)
 }
 
-/** In every mode, the rule gets the next of its values, which for a boolean is the opposite. */
+/** In every rollout, the rule gets another value, which for a boolean is the opposite. */
 export function inversionOf(rule: keyof Rules): Edit {
-  const anchor = 'function modesOf('
+  const isJoint = rule === 'widensOnPasses' || rule === 'haltsAfterCompletion'
   const code = `{
-    const tables = [staged, enrolled, open, ...rows.map((row) => row.rules)].filter((t) => '${rule}' in t)
-    const values = [...new Set(tables.map((t) => t.${rule}))]
-    for (const t of tables) t.${rule} = values[(values.indexOf(t.${rule}) + 1) % values.length]
+    const others = { queue: 'stage', stage: 'half', half: 'stage', place: 'stage', 600000: 3600000, 3600000: 600000 }
+    const seen = new WeakSet()
+    const invert = (rules) => {
+      if (!seen.has(rules)) rules.${rule} = others[rules.${rule}] ?? !rules.${rule}
+      seen.add(rules)
+      return rules
+    }
+    const asIs = { planRules, rulesOf }
+    if ('${rule}' in open) [open, enrolled].forEach(invert)
+    else if (${isJoint}) rulesOf = (context) => invert(asIs.rulesOf(context))
+    else planRules = (...args) => invert(asIs.planRules(...args))
   }`
+  const anchor = 'export function networkRules('
   return ['core/evidence/modes.js', anchor, `${code}\n${anchor}`]
 }
 

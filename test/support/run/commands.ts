@@ -57,7 +57,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
     short: '--runs 1 --only gauge-12s,counter-150s,60/h,signers-4-in-turns-counter-keyless',
     isSimulation: true
   },
-  mutants: { short: '--only race,waitsWhenFull' },
+  mutants: { short: '--only race,trustsReports' },
   swarm: { short: '--nodes 8 --untimed', lane: 'fleet' },
   crash: { short: '--sample 2', lane: 'fleet' },
   chaos: { full: ['', '--seed 1', '--seed 2 --rendezvous'] },

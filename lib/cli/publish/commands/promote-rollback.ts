@@ -155,9 +155,9 @@ function hasReturned(session: PeerSession, target: KnownRelease): boolean {
 }
 
 function rollbackPlan(current: Policy, count: ChannelCount | null): Preset {
-  const { rollbackPreset } = planRules(current)
-  if (count === null || rollbackPreset === 'fast') return rollbackPreset
-  return count.isIntermittent === true ? 'intermittent' : 'urgent'
+  const rules = planRules(current)
+  if (rules.isFast) return 'fast'
+  return (count ?? rules).isIntermittent === true ? 'intermittent' : 'urgent'
 }
 
 /** Returns the channel's size, and what peers and this home know of failed releases. */

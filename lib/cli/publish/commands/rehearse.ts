@@ -203,7 +203,7 @@ function readRequestRate({ flags, out }: CommandContext, policy: Policy): number
 function needsTraffic(policy: Policy, effect: string): boolean {
   if (analysisSettings(policy).policy === 'require' || effect.startsWith('errors=')) return true
   if (isWorkloadName(effect)) return true
-  return effect.startsWith('latency=') && (!planRules(policy).hasBaseline || effect.endsWith('x'))
+  return effect.startsWith('latency=') && (!planRules(policy).hasStages || effect.endsWith('x'))
 }
 
 /** Adds a p95 metric for a latency effect if the plan has no metrics. */

@@ -1,5 +1,4 @@
-import type { NetworkRules } from '../../../core/evidence/mode-rules.ts'
-import { planRules } from '../../../core/evidence/modes.ts'
+import { planRules, type NetworkRules } from '../../../core/evidence/modes.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'

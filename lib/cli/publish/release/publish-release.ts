@@ -360,7 +360,7 @@ export function hasSameOrder(
     name === null || (id !== null && isNamed(trustState, id, name))
   const floorId = body.floor.tag === 'release' ? body.floor.id : null
   return (
-    (!isHotfix || planRules(body.policy).endsEarlierRollouts) &&
+    (!isHotfix || planRules(body.policy).isHotfix) &&
     accepted.every((kind) => acceptedFindingsOf(body.policy.ext).includes(kind)) &&
     isSame(supersedes, body.supersedes) &&
     isSame(fixes, body.fixes) &&

@@ -159,7 +159,7 @@ function planRows(review: ReleaseReview): readonly Row[] {
     ...(groups?.lines ?? []).map((line, i) => main(i === 0 ? 'group' : '', line)),
     ...(followers?.text ? [main('followers', followers.text)] : []),
     ...(followers?.warnings ?? []).map(warning),
-    ...(planRules(policy).shortensTimers
+    ...(planRules(policy).isFast
       ? [warning('plan fast catches only failures that show within seconds')]
       : []),
     ...planOverrides(policy, otaJsons).map(warning),
@@ -209,7 +209,7 @@ function appRows(
     (ports === '' ? '' : `, serving ${ports}`)
   return [
     ...(isDataRelease(otaJson)
-      ? dataRows(otaJson, planRules(policy).comparesAcrossRuns)
+      ? dataRows(otaJson, planRules(policy).isIntermittent)
       : [main('runs', command)]),
     ...(image === null ? [] : [...imageRows(image), ...exposureRows(otaJson)]),
     ...listHooks(otaJson).map((hook, i) => main(i === 0 ? 'hooks' : '', escapeText(hook))),
@@ -379,8 +379,8 @@ function approvalRows(out: Output, review: ReleaseReview): readonly Row[] {
 
 function shadowLine(policy: Release['policy']): string {
   const { approvals } = policy
-  const { skipsOptionalShadow, hasStages } = planRules(policy)
-  if (skipsOptionalShadow && approvals.shadow !== 'require') return 'only where it is required'
+  const { isImmediate, hasStages } = planRules(policy)
+  if (isImmediate && approvals.shadow !== 'require') return 'only where it is required'
   const { shadow, minShadows, shadowFailuresToHalt, shadowWaitMs } = approvals
   if (shadow === 'off') return 'no, nodes use their own setting'
   if (!hasStages) {

@@ -24,7 +24,7 @@ export function orderWarnings(
   const texts = [
     higher &&
       `the version goes backwards: "${escapeText(label)}" is older than ${nameOf(out, higher)}, and will replace it`,
-    planRules(release.policy).endsEarlierRollouts &&
+    planRules(release.policy).isHotfix &&
       'hotfix: replaces every release that is rolling out or queued',
     (out.options.long || !undoesCompleted) &&
       supersedes &&

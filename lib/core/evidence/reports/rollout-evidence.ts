@@ -183,7 +183,7 @@ export class RolloutEvidence {
     const { stagePlan, rules, votersBeforeMs } = this.rollout
     const read = (): MajorityVerdict =>
       this.verdicts.read(
-        { nodes: stagePlan.nodes, haltReplacesCompletion: rules.haltReplacesCompletion },
+        { nodes: stagePlan.nodes, haltReplacesCompletion: rules.isPaced },
         (voter) => (this.#memberOf(voter)?.issuedMs ?? Infinity) < votersBeforeMs,
         expired
       )
@@ -230,7 +230,7 @@ export class RolloutEvidence {
       more: arm === 'canary' ? planned.maxCanariesOnHold : planned.maxBaselineOnHold,
       line: arm === 'canary' ? planned.canaryCutoff : planned.baselineCutoff,
       inBake: checkpointsInBake(this.rollout, planned.bakeMs),
-      measuredPassEndsBake: this.rollout.rules.measuredPassEndsBake
+      measuredPassEndsBake: this.rollout.rules.isPaced
     })
     this.#sets.set(key, set)
     return set

@@ -64,7 +64,7 @@ export function checkVotes(
   if (votes === null) return unmet('this node has no vote tally')
   const state = voteResult(votes, voteThresholds(policy), nowMs)
   const text = `${countText(votes)}: ${stateText(state, votes, nowMs)}`
-  if (networkRules(pool).votesAreBinding)
+  if (networkRules(pool).trustsReports)
     return state === 'accepted' ? { ok: true, text } : unmet(text)
   const untilMs = votes.endMs + (state === 'refused' ? gate.openHoldMs : 0)
   if (nowMs > untilMs) return { ok: true, text: `${text}; in an open network a vote only delays` }
@@ -74,7 +74,7 @@ export function checkVotes(
 /** A lost vote ends the rollout, so that it does not block the next release. */
 export function isVotedDown(context: VoteContext, hex: string, policy: Policy): boolean {
   const votes = policy.approvals.votesNeedPpm === 0 ? null : context.pool.votes(hex)
-  if (votes === null || !networkRules(context.pool).votesAreBinding) return false
+  if (votes === null || !networkRules(context.pool).trustsReports) return false
   if (voteResult(votes, voteThresholds(policy), context.nowMs) === 'open') return false
   return !checkVotes(context, hex, policy).ok
 }

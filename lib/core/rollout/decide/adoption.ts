@@ -84,8 +84,7 @@ export function followFleet(
       return
     }
     // Programs that are rarely online cannot contradict a forged report.
-    const mayEnd =
-      networkRules(pool).reportsEndOlderRollouts || facts.rollout.rules.progress !== 'by-reports'
+    const mayEnd = networkRules(pool).trustsReports || !facts.rollout.rules.isIntermittent
     const place = { isPast: mayEnd && index < begun, isRelevant: index >= oldest }
     const outcome = outcomeToAdopt(context, run, place)
     if (outcome === 'halted' && !canJudgeHalt(context)) return
@@ -102,7 +101,7 @@ export function followFleet(
       // Nodes that install the first release have no rollout in which to confirm it.
       const isOnly = facts.first && releases.length === 1
       // Its verdict must not end the rollout of members that replace a release with this one.
-      const isJudged = networkRules(pool).hasVerdicts && isFollowedWithApp(builder.input, facts)
+      const isJudged = networkRules(pool).trustsReports && isFollowedWithApp(builder.input, facts)
       if (isOnly && !isNewer(builder.input, facts) && node.busy === null && !isJudged)
         adoptCompletion(builder, context, lateRun(context, 0))
     } else if (place.isPast && isUnderWay(run) && run.phase !== 'pending-halt') {
@@ -118,7 +117,7 @@ export function followFleet(
  * one. A node that has just started has heard none of them, and would believe one forged record.
  */
 function hasHeardFollowers({ input: { pool, network }, wakeup }: RolloutContext): boolean {
-  if (networkRules(pool).reportsEndOlderRollouts || network.changedMs === undefined) return true
+  if (networkRules(pool).trustsReports || network.changedMs === undefined) return true
   return network.peers > 0 && wakeup.reached(network.changedMs + presenceIntervalMs)
 }
 
@@ -179,7 +178,7 @@ function outcomeToAdopt(context: RolloutContext, run: Run | null, place: Place):
   const verdict = outcomeOf('verdict', input, facts)
   if (run?.phase === 'completed') {
     if (run.isCatchingUp && hasNoRollout(input, facts)) return null
-    const mayHalt = facts.rollout.rules.oneVerdictHaltsLate && isWatched(context, run)
+    const mayHalt = facts.rollout.rules.isPacedQueue && isWatched(context, run)
     return verdict === 'halted' && mayHalt ? verdict : null
   }
   if (verdict !== null && acceptsVerdict(context, run, verdict, place)) return verdict
@@ -195,7 +194,7 @@ function outcomeToAdopt(context: RolloutContext, run: Run | null, place: Place):
  */
 function hasFailedLast(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
-  if (networkRules(input.pool).hasVerdicts || !isUnderWay(run) || run.failedTries === 0)
+  if (networkRules(input.pool).trustsReports || !isUnderWay(run) || run.failedTries === 0)
     return false
   const isCompleted = isLastFollower(context) && outcomeOf('known', input, facts) === 'completed'
   return isCompleted && hasHeardFollowers(context)
@@ -220,7 +219,7 @@ function canJudgeHalt({ input, facts, wakeup }: RolloutContext): boolean {
 function knownOutcome({ input, facts, wakeup }: RolloutContext): Outcome | null {
   const outcome = outcomeOf('known', input, facts)
   const { pool, network } = input
-  if (outcome === null || networkRules(pool).hasVerdicts || network.peers === 0) return outcome
+  if (outcome === null || networkRules(pool).trustsReports || network.peers === 0) return outcome
   return wakeup.synced(network, network.changedMs ?? 0, { anyPeer: true }) ? outcome : null
 }
 
@@ -233,9 +232,9 @@ function acceptsVerdict(
 ): boolean {
   const { input, facts } = context
   const { stagePlan, rules } = facts.rollout
-  if (verdict === 'halted' && rules.oneVerdictHalts) return true
+  if (verdict === 'halted' && !rules.hasStages) return true
   // The node would find the same, but the fleet's next release is about to end its run.
-  if (rules.progress === 'by-reports' && intermittentProgress(input, facts).phase === verdict)
+  if (rules.isIntermittent && intermittentProgress(input, facts).phase === verdict)
     return isPast || run?.phase === 'ended'
   const voters = finalVerdictsOf(input, facts)[verdict]
   // A mirror carries neither a census nor reports.
@@ -244,7 +243,7 @@ function acceptsVerdict(
     stagePlan.nodes,
     isMirrored ? Infinity : input.pool.census(input.nowMs).nodes
   )
-  if (rules.needsSeveralVoters && voters.length < Math.min(stagedVotersMin, Math.floor(nodes / 4)))
+  if (rules.hasStages && voters.length < Math.min(stagedVotersMin, Math.floor(nodes / 4)))
     return false
   if (isMirrored || isPast || run?.phase === 'ended') return true
   // Until it has synced, the node does not know who else still follows the rollout.
@@ -268,7 +267,7 @@ function hasReachedEveryMember(context: RolloutContext, run: Run): boolean {
   const { presence } = input.pool
   if (!isUnderWay(run) || run.phase === 'waiting' || presence.size === 0) return false
   const own = canaryEnrolment(run)
-  const skipsStages = own?.isOutOfTurn === true && !facts.rollout.rules.awaitsEveryMember
+  const skipsStages = own?.isOutOfTurn === true && facts.rollout.rules.hasStages
   // After its clock was set back, the pool lacks this node's own reports until the next one.
   if (own?.isReporter === true && !own.isFinished && !skipsStages) return false
   const isAwaited = (node: Reporter): boolean =>

@@ -319,7 +319,7 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
     if (early.act.tag === 'shadow') return early
   }
   const claimsPlace =
-    (facts.rollout.rules.claimsPlace || turn.awaits === 'claim') &&
+    (facts.rollout.rules.isIntermittent || turn.awaits === 'claim') &&
     hasPlace(turn) &&
     areConditionsMet(chosen.results(), ['jitter', 'ready'])
   const enrolled =
@@ -392,7 +392,7 @@ function enrolWithoutUpgrade(
   turn: Turn
 ): EvidenceUpdate | null {
   const { input, facts } = context
-  const mayEnrol = facts.rollout.rules.awaitsEveryMember ? run.phase === 'filling' : hasPlace(turn)
+  const mayEnrol = facts.rollout.rules.hasStages ? hasPlace(turn) : run.phase === 'filling'
   if (!mayEnrol || turn.awaits === 'group' || isCanary(run)) return null
   const { upgrade } = input.node
   const isKnown = upgrade !== null && equal(upgrade.release, facts.id)
@@ -482,7 +482,8 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
 function isBaselineDue(context: RolloutContext, run: Run, stage: number | null): boolean {
   const { facts, wakeup } = context
   if (
-    !facts.rollout.rules.enrolsBaseline ||
+    !facts.rollout.rules.hasStages ||
+    facts.rollout.rules.isIntermittent ||
     run.isCatchingUp ||
     run.staged.solo ||
     isExcludedFromArms(context)

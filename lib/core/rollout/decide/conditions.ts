@@ -216,7 +216,7 @@ function liveConditions(context: RolloutContext, run: Run, turn: Turn): Conditio
   const { input, facts } = context
   const { ground, awaits } = turn
   const isRefused = ground === null && awaits !== 'claim'
-  const hasEvidence = isRefused && facts.rollout.rules.hasBaseline
+  const hasEvidence = isRefused && facts.rollout.rules.hasStages
   const evidence = hasEvidence ? evidenceToHold(context, run) : []
   const exposure = isRefused ? exposureWait(context, run) : null
   const waits = [findSuspension(context), ...evidence, exposure].filter((wait) => wait !== null)

@@ -74,7 +74,7 @@ function isProven(state: DecisionState, facts: ReleaseFacts): boolean {
   const { input } = state.builder
   const status = rolloutStatus(input, facts)
   if (facts.aborted || status === 'halted') return false
-  const isTrivial = facts.first && networkRules(input.pool).hasVerdicts
+  const isTrivial = facts.first && networkRules(input.pool).trustsReports
   if (status === 'completed' && !isTrivial) return true
   return wasInService(input, facts) || hasWaitedWithoutFailure(state, facts)
 }
@@ -88,9 +88,9 @@ function hasWaitedWithoutFailure({ builder, wakeup }: DecisionState, facts: Rele
   if (facts.aborted || facts.superseded) return false
   const { pool } = builder.input
   const run = builder.getRun(hex)
-  if (networkRules(pool).hasVerdicts || run === null || run.stage === 0) return false
+  if (networkRules(pool).trustsReports || run === null || run.stage === 0) return false
   if (pool.reporters(hex).some(({ result }) => result.failures > 0)) return false
-  if (rollout.rules.holdDelaysFirstInstall && pool.aggregate(hex).held > 0) return false
+  if (rollout.rules.isIntermittent && pool.aggregate(hex).held > 0) return false
   const { policy } = rollout
   return wakeup.reached(
     run.seenMs + expectedDuration(policy).withoutTrafficMs + policy.gate.openHoldMs

@@ -107,7 +107,7 @@ function isSpread({ input: { pool, self, node }, facts }: RolloutContext): boole
   const isHurried = facts.widenedMs > -Infinity || node.health?.isBad === true
   return (
     !self.member &&
-    !(isHurried && (facts.isRollback || !facts.rollout.rules.spreadsFollowers)) &&
+    !(isHurried && (facts.isRollback || facts.rollout.rules.isImmediate)) &&
     pool.memberOf(self.nodeKey) === null &&
     !includesId(facts.id, self.applied) &&
     !includesId(facts.id, self.appliedNow)

@@ -42,13 +42,13 @@ export function buildRolloutView(
     (live.aborted || live.superseded) && !isOver ? { ...stored, phase: 'ended' } : stored
   const { rollout } = live
   const aggregate = input.pool.aggregate(live.hex)
-  const { progress } = rollout.rules
-  const small = progress === 'by-node'
+  const { hasStages, isIntermittent } = rollout.rules
+  const small = !hasStages
   const context = { input, facts: live, wakeup: new NextWakeup(input.nowMs) }
   const stall = findStall(context, run)
   const good = small
     ? input.pool.reporters(live.hex).filter(hasSucceeded).length
-    : progress === 'by-reports'
+    : isIntermittent
       ? intermittentProgress(input, live).passed
       : aggregate.done - aggregate.failed
   const rejections =
@@ -85,9 +85,7 @@ export function buildRolloutView(
 function findWaits(context: RolloutContext, run: Run, stall: Wait | null): readonly Wait[] {
   const waits = [
     stall,
-    ...(rulesOf(context).progress === 'by-node'
-      ? smallPlanWaits(context, run)
-      : stageWaits(context, run)),
+    ...(rulesOf(context).hasStages ? stageWaits(context, run) : smallPlanWaits(context, run)),
     exposureWait(context, run),
     signersWait(context, run)
   ].filter((wait) => wait !== null)
@@ -98,7 +96,7 @@ function stageWaits(context: RolloutContext, run: Run): readonly (Wait | null)[]
   const { phase, stage } = run
   const isHeld = phase === 'hold' || phase === 'stalled'
   const lost = phase === 'halted' || phase === 'pending-halt' ? lostCanaries(context, run) : []
-  const endsIn = rulesOf(context).progress === 'by-reports' ? 'baking' : 'hold'
+  const endsIn = rulesOf(context).isIntermittent ? 'baking' : 'hold'
   const needsWiden =
     (phase === 'waiting' || phase === endsIn || phase === 'stalled') &&
     stageAt(context, stage + 1)?.approve === 1 &&
@@ -114,17 +112,16 @@ function stageWaits(context: RolloutContext, run: Run): readonly (Wait | null)[]
 }
 
 function signersWait(context: RolloutContext, run: Run): Wait | null {
-  const { progress } = rulesOf(context)
-  const isHeld =
-    progress === 'by-reports' && isUnderWay(run) && intermittentHold(context).length > 0
+  const { hasStages, isIntermittent } = rulesOf(context)
+  const isHeld = isIntermittent && isUnderWay(run) && intermittentHold(context).length > 0
   if (!isHeld && !needsSigners(context, run)) return null
-  const queue = progress === 'by-node' ? smallPlanProgress(context, run) : null
+  const queue = hasStages ? null : smallPlanProgress(context, run)
   const isRetried = queue !== null && run.phase === 'filling'
   return { kind: 'signers', isRetried, ...waysOutOfHold(context, queue) }
 }
 
 function isLastStep(context: RolloutContext, run: Run): boolean {
-  if (rulesOf(context).progress !== 'by-node' || !isUnderWay(run)) return false
+  if (rulesOf(context).hasStages || !isUnderWay(run)) return false
   const { required, retrying, good, inFlight } = smallPlanProgress(context, run)
   return required.length + retrying.length === 0 && good.length + inFlight.length > 0
 }
@@ -135,7 +132,7 @@ function needsSigners(context: RolloutContext, run: Run): boolean {
   if (run.phase === 'shadow') return hasFailedShadows(context)
   if (run.phase !== 'filling') return run.phase === 'hold' || run.phase === 'stalled'
   // A node that lies may never report its retry.
-  const isQueue = rulesOf(context).progress === 'by-node'
+  const isQueue = !rulesOf(context).hasStages
   return isQueue ? smallPlanProgress(context, run).retrying.length > 0 : run.staged.solo
 }
 

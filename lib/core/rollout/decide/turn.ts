@@ -157,7 +157,7 @@ function rolloutStanding(context: RolloutContext, needsResult: () => boolean): R
   const isOver = run?.phase === 'pending-halt' || rolloutStatus(input, facts) === 'ended'
   if (isOver || isSuspended(context)) return 'closed'
   if (run === null || !isActive(run)) return 'idle'
-  if (!facts.rollout.rules.hasBaseline || evidenceToHold(context, run).length === 0) return 'open'
+  if (!facts.rollout.rules.hasStages || evidenceToHold(context, run).length === 0) return 'open'
   return needsResult() ? 'needs-result' : 'blocked'
 }
 

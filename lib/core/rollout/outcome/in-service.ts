@@ -70,12 +70,12 @@ function releaseToName(
   channel: string,
   agreed: readonly string[]
 ): ReleaseFacts | null {
-  const { hasVerdicts } = networkRules(input.pool)
+  const { trustsReports } = networkRules(input.pool)
   const found = channelReleases(input.trustState, channel).findLast((facts) => {
     if (facts.aborted) return false
     // The first release replaces no other and needs no proof. Its name keeps it from being pruned.
     if (facts.first && facts.known.body.seq === 1 && wasInService(input, facts)) return true
-    if (hasVerdicts) return outcomeOf('known', input, facts) === 'completed'
+    if (trustsReports) return outcomeOf('known', input, facts) === 'completed'
     return agreed.includes(facts.hex) || outcomeOf('name', input, facts) === 'completed'
   })
   return found ?? null

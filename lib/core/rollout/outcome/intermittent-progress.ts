@@ -50,7 +50,7 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
   const signedMs = (node: Reporter): number => reportedMs(node, input.trustState.network)
   const passed = passes.length
   const bad = [...tally.failing, ...tally.doubts]
-  const doubts = rules.holdsOnDoubts ? bad.filter((node) => signedMs(node) > facts.widenedMs) : []
+  const doubts = rules.isImmediate ? [] : bad.filter((node) => signedMs(node) > facts.widenedMs)
   const results = passed + bad.length
   const isHeld = isAlarming(input, facts, doubts, results)
   const isClean = !isHeld && isTolerable(facts, doubts.length, results)
@@ -65,7 +65,7 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
   // Passes against a broken version do not end the first stage, unless no other node turns up.
   const isTried =
     facts.known.body.fixes !== null ||
-    rules.skipsBakes ||
+    rules.isImmediate ||
     passes.some((node) => !wasBroken(facts.rollout, node)) ||
     nowMs >= startMs + overdueBakes * (stages[0]?.bakeMs ?? 0)
   let dueMs = startMs
@@ -73,17 +73,17 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
     const next = stages[index + 1]
     const openedMs = stage.stage === facts.widenTo ? Math.min(dueMs, facts.widenedMs) : dueMs
     dueMs = openedMs + stage.bakeMs
-    if (next !== undefined && (rules.admitsEveryNode || facts.widenTo >= next.stage)) continue
+    if (next !== undefined && (rules.isImmediate || facts.widenTo >= next.stage)) continue
 
     const places = placesOf(facts, stage)
     const overdueMs = openedMs + overdueBakes * stage.bakeMs
     const expected = hasOldPass && nowMs >= overdueMs ? Math.min(places, canaries.length) : places
     const sampled = Math.ceil((stage.maxCanaries * stage.step) / 4)
-    const quota = rules.skipsBakes ? 1 : Math.min(quotaOf(rules, expected), sampled)
+    const quota = rules.isImmediate ? 1 : Math.min(quotaOf(rules, expected), sampled)
     // Anyone can forge a pass in an open network, so there only the clock ends a bake.
     const briefMs = startMs + stage.step * briefBakeMs
-    const isFull = networkRules(pool).trustsSuccesses && passed >= places && bad.length === 0
-    const isBaked = rules.skipsBakes || nowMs >= dueMs || (isFull && nowMs >= briefMs)
+    const isFull = networkRules(pool).trustsReports && passed >= places && bad.length === 0
+    const isBaked = rules.isImmediate || nowMs >= dueMs || (isFull && nowMs >= briefMs)
     const isApproved = next?.approve !== 1 && !facts.paused
     const isProven = isTried && isClean && passed >= quota && isBaked && isApproved
     if (isProven && next !== undefined) continue
@@ -126,7 +126,7 @@ function isAlarming(
     const own = bad.filter((node) => node.stage === planned.stage)
     return !isTolerable(facts, own.length, Math.max(least, sizeOf(planned)))
   }
-  return !networkRules(pool).trustsSuccesses && list.some(isAlarmingIn)
+  return !networkRules(pool).trustsReports && list.some(isAlarmingIn)
 }
 
 /** A halt takes two failed attempts by members, and a `widen` does not prevent it. */
@@ -137,7 +137,7 @@ function mustHalt(
   results: number
 ): boolean {
   return (
-    networkRules(input.pool).reportsCanHalt &&
+    networkRules(input.pool).trustsReports &&
     failedAttempts(failed) >= 2 &&
     isAlarming(input, facts, failed, results)
   )

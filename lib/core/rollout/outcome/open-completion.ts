@@ -64,7 +64,7 @@ function dissenters(input: MembersInput, facts: ReleaseFacts): readonly Voter[] 
 
 /** Nodes before 0.30.0 sign neither verdicts nor presence records, so their last report stands in. */
 function finishedWithoutVerdict({ pool }: MembersInput, facts: ReleaseFacts): readonly Voter[] {
-  if (!facts.rollout.rules.awaitsEveryMember) return []
+  if (facts.rollout.rules.hasStages) return []
   return pool
     .reporters(facts.hex)
     .filter(({ hex, conflict }) => !conflict && !pool.presence.has(hex))

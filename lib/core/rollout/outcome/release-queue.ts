@@ -91,7 +91,7 @@ export function isStartCredible(
 ): boolean {
   const { pool } = input
   const facts = releases[index]
-  if (networkRules(pool).reportsEndOlderRollouts || facts === undefined) return true
+  if (networkRules(pool).trustsReports || facts === undefined) return true
   const signers = [
     ...pool.reporters(facts.hex),
     ...pool.finalVerdicts(facts.hex).completed,

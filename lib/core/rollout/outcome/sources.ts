@@ -76,14 +76,14 @@ export function hasMovedAlone(input: Knowledge, { known, rollout }: ReleaseFacts
 
 /** The reports on an intermittent plan give the same answer whenever a machine reads them. */
 export function intermittentReports(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  if (facts.rollout.rules.progress !== 'by-reports' || facts.invalid !== null) return null
+  if (!facts.rollout.rules.isIntermittent || facts.invalid !== null) return null
   const { phase } = intermittentProgress(input, facts)
   return phase === 'completed' || phase === 'halted' ? phase : null
 }
 
 /** One member of a small paced plan can halt it anyway, even in the hours after its completion. */
 export function haltByOneMember(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  if (!facts.rollout.rules.oneVerdictHaltsLate || hasNoRollout(input, facts)) return null
+  if (!facts.rollout.rules.isPacedQueue || hasNoRollout(input, facts)) return null
   const { halted } = finalVerdictsOf(input, facts)
   return halted.some((voter) => isMember(input.pool, voter)) ? 'halted' : null
 }
@@ -130,7 +130,7 @@ export function laterReleases({ trustState }: Knowledge, facts: ReleaseFacts): O
 }
 
 export function openMajority(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  if (networkRules(input.pool).hasVerdicts) return null
+  if (networkRules(input.pool).trustsReports) return null
   return isCompletedByMajority(input, facts) ? 'completed' : null
 }
 
@@ -167,14 +167,15 @@ export function age(input: Knowledge, facts: ReleaseFacts): Outcome | null {
   const { pool, nowMs } = input
   const { hex, known, widenTo, rollout } = facts
   const { body } = known
-  if (networkRules(pool).hasVerdicts) return null
+  if (networkRules(pool).trustsReports) return null
   const endMs = body.head.issuedMs + expectedDuration(body.policy).withoutTrafficMs
   if (nowMs < endMs + 7 * DAY) return null
   const { done, failed, held } = pool.aggregate(hex)
   const hasDoubts = held > 0 || pool.reporters(hex).some(({ result }) => result.failures > 0)
   const isWaived =
     widenTo >= body.policy.plan.stages.length && unacceptedFailures(input, facts).length === 0
-  if (rollout.rules.doubtsOutlastAge && hasDoubts && !isWaived) return null
+  const { isIntermittent, holdsForSigners } = rollout.rules
+  if ((isIntermittent || holdsForSigners) && hasDoubts && !isWaived) return null
   return failed === 0 || done > failed ? 'completed' : null
 }
 
@@ -184,7 +185,7 @@ function countVerdicts(
   facts: ReleaseFacts,
   counts: (voter: Voter, hasOlderFollower: boolean) => boolean
 ): Outcome | null {
-  if (!networkRules(input.pool).hasVerdicts) return null
+  if (!networkRules(input.pool).trustsReports) return null
   const finals = finalVerdictsOf(input, facts)
   if (finals.completed.length + finals.halted.length === 0) return null
   const voted = new Set([...finals.completed, ...finals.halted].map(({ hex }) => hex))
@@ -194,7 +195,7 @@ function countVerdicts(
     voters.filter((voter) => counts(voter, hasOlderFollower)).length
   const [completed, halted] = [count(finals.completed), count(finals.halted)]
   const outcome = halted >= completed ? 'halted' : 'completed'
-  const isOneEnough = outcome === 'halted' && facts.rollout.rules.oneVerdictHalts
+  const isOneEnough = outcome === 'halted' && !facts.rollout.rules.hasStages
   const needed = isOneEnough ? 1 : Math.max(1, followers.length)
   return Math.max(completed, halted) >= needed ? outcome : null
 }

@@ -86,21 +86,19 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
   if (cached !== undefined) return cached
   const { plan, gate } = policy
   const [firstMs = 0, secondMs = 0] = gate.checkpointsMs
-  const { hasStages, hasEarlyResults, watchesAfterPass } = planRules(policy)
+  const { hasStages, isPaced } = planRules(policy)
   const hasShortBake = hasStages && plan.stages.some(({ bakeMs }) => bakeMs < secondMs)
   const periodMs = Math.max(15 * SECOND, hasShortBake ? firstMs : secondMs)
   const windowMs = Math.min(10 * SECOND, Math.max(SECOND, Math.round(periodMs / 30)))
   const minWarmUpMs = Math.max(periodMs / 10, 9 * windowMs)
   const scaled = (results: readonly EarlyResult[]): readonly EarlyResult[] =>
-    (hasEarlyResults ? results : []).map((result) => ({
+    (isPaced ? results : []).map((result) => ({
       ...result,
       afterMs: (result.afterMs * periodMs) / usualPeriodMs
     }))
   const firstResults = scaled(earlyResults.first)
   const watchWindowMs = 6 * windowMs
-  const followMs = hasEarlyResults
-    ? Math.min(periodMs, minWarmUpMs + 2.5 * watchWindowMs)
-    : periodMs
+  const followMs = isPaced ? Math.min(periodMs, minWarmUpMs + 2.5 * watchWindowMs) : periodMs
   const settings = {
     ...(analysisTermsOf(policy.ext) ?? defaultAnalysisTerms),
     metrics: metricsOf(policy) ?? [],
@@ -116,7 +114,7 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
     idleMs: firstResults.at(-1)?.afterMs ?? periodMs,
     followMs,
     followMeasuredMs: Math.min(followMs, firstResults[0]?.afterMs ?? followMs),
-    watchMs: watchesAfterPass ? 4 * Math.max(periodMs, secondMs) : 0,
+    watchMs: isPaced ? 4 * Math.max(periodMs, secondMs) : 0,
     watchWindowMs
   }
   cache.set(policy, settings)

@@ -5,8 +5,7 @@ import type { Policy } from '../../records/authority/policy.ts'
 import { analysisSettings, isMeasuredAt, nextResult } from './analysis-settings.ts'
 import { smallSteps } from './small-steps.ts'
 import { immediateTimes } from './immediate-plan.ts'
-import type { NetworkRules } from '../../evidence/mode-rules.ts'
-import { planRules } from '../../evidence/modes.ts'
+import { planRules, type NetworkRules } from '../../evidence/modes.ts'
 
 /** Estimates assume that a program which is rarely online runs twice a day. */
 const betweenRunsMs = 12 * HOUR
@@ -27,27 +26,27 @@ interface Fleet {
 }
 
 function trustsSuccesses({ network }: Fleet): boolean {
-  return network?.trustsSuccesses ?? true
+  return network?.trustsReports ?? true
 }
 
 /** The duration of each stage, or of each step of a small plan with `nodes` members. */
 export function stepDurationsMs(policy: Policy, fleet: Fleet): readonly number[] {
   const { plan } = policy
   const rules = planRules(policy)
-  if (rules.progress === 'by-reports') {
+  if (rules.isIntermittent) {
     return plan.stages.map(({ bakeMs, population }, i, { length }) => {
-      if (rules.skipsBakes) return i === length - 1 ? 2 * betweenRunsMs : 0
+      if (rules.isImmediate) return i === length - 1 ? 2 * betweenRunsMs : 0
       return (population === 1 ? 0 : bakeMs) + (i === length - 1 ? betweenRunsMs : 0)
     })
   }
-  if (rules.skipsBakes) {
+  if (rules.isImmediate) {
     const { spreadMs, provenMs, firstProvenMs } = immediateTimes
     const halfMs = spreadMs + provenMs
-    const firstMs = rules.provesFirstNode ? spreadMs + firstProvenMs : halfMs
+    const firstMs = rules.isHotfix ? spreadMs + firstProvenMs : halfMs
     const laterMs = trustsSuccesses(fleet) ? halfMs : firstMs
     if (!rules.hasStages)
       return stepWidths(policy, fleet).map((_, i) => (i === 0 ? firstMs : laterMs))
-    const totalMs = 2 * laterMs + (rules.provesFirstNode ? firstMs : 0)
+    const totalMs = 2 * laterMs + (rules.isHotfix ? firstMs : 0)
     return plan.stages.map((_, i, { length }) => (i === length - 1 ? totalMs : 0))
   }
   return rules.hasStages ? stageDurationsMs(policy, fleet) : queueDurationsMs(policy, fleet)
@@ -66,10 +65,10 @@ export function stepWidths(policy: Policy, fleet: Fleet): readonly number[] {
 /** The time from the release, or from a later node's turn, until the node serves it. */
 export function preparationMs(policy: Policy, { isFirst }: { isFirst: boolean }): number {
   const { gate, approvals, time } = policy
-  const { shadowsEarly, presenceConfirmsTurn } = planRules(policy)
+  const { shadowsEarly, isPacedQueue } = planRules(policy)
   const startMs = Math.min(transitMs, gate.settleMs / 6)
   const shadowMs = approvals.shadow === 'off' || (shadowsEarly && !isFirst) ? 0 : time.shadowMs
-  if (!presenceConfirmsTurn) return gate.settleMs + shadowMs
+  if (!isPacedQueue) return gate.settleMs + shadowMs
   return (isFirst ? 2 : 1) * startMs + shadowMs
 }
 
@@ -80,7 +79,7 @@ function stageDurationsMs(policy: Policy, fleet: Fleet): readonly number[] {
   return plan.stages.map(({ bakeMs }, i) => {
     // The whole bake follows the turns of about half of the stage.
     if (!trustsSuccesses(fleet)) return bakeMs + (bakeMs * plan.jitter) / 2_000
-    const isBrief = i > 0 && planRules(policy).measuredPassEndsBake && isBriefBake(policy, bakeMs)
+    const isBrief = i > 0 && planRules(policy).isPaced && isBriefBake(policy, bakeMs)
     const reportedMs = isBrief ? (gate.checkpointsMs[0] ?? 0) : bakeMs
     // A stage ends without the slowest tenth of its nodes.
     const resultMs = isMeasured ? quantile(resultTimesMs(policy, fleet, i), 0.9) : reportedMs
@@ -90,10 +89,10 @@ function stageDurationsMs(policy: Policy, fleet: Fleet): readonly number[] {
 
 function queueDurationsMs(policy: Policy, fleet: Fleet): readonly number[] {
   const [, successMs = 15 * MINUTE, closingMs = 0] = policy.gate.checkpointsMs
-  const { successCloses } = planRules(policy)
+  const { isPacedQueue } = planRules(policy)
   return stepWidths(policy, fleet).map((width, i, { length }) => {
     const turnMs = preparationMs(policy, { isFirst: i === 0 })
-    if (!successCloses) return turnMs + (i === length - 1 ? closingMs : successMs)
+    if (!isPacedQueue) return turnMs + (i === length - 1 ? closingMs : successMs)
     const times = resultTimesMs(policy, fleet, i)
     const confirmMs = i > 0 && !trustsSuccesses(fleet) ? policy.gate.settleMs : 0
     // The order is drawn. A step takes as long as the slowest of its nodes.
@@ -118,7 +117,7 @@ function resultTimesMs(policy: Policy, fleet: Fleet, step: number): readonly num
 
 /** A release's own checks stand in for traffic, and an analysis that is off ignores it. */
 function effectiveRates(policy: Policy, { traffic }: Fleet): Traffic {
-  if (!planRules(policy).hasEarlyResults) return noTraffic
+  if (!planRules(policy).isPaced) return noTraffic
   if (hasVerify(policy) || workChecksOf(policy) === 'active') return ampleTraffic
   return analysisSettings(policy).policy === 'off' ? noTraffic : traffic
 }
@@ -163,7 +162,7 @@ export function expectedDuration(policy: Policy, network?: NetworkRules): Expect
 /** The least time that a plan takes, for a node that has not seen any of its reports. */
 export function minPlanDurationMs(policy: Policy, network?: NetworkRules): number {
   const { withTrafficMs } = expectedDuration(policy, network)
-  const { awaitsEveryMember, successCloses, skipsBakes } = planRules(policy)
-  const hasClosingWait = awaitsEveryMember && !successCloses && !skipsBakes
+  const { hasStages, isPacedQueue, isImmediate } = planRules(policy)
+  const hasClosingWait = !hasStages && !isPacedQueue && !isImmediate
   return withTrafficMs + (hasClosingWait ? (policy.gate.checkpointsMs[1] ?? 0) : 0)
 }

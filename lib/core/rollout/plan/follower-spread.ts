@@ -23,7 +23,7 @@ interface Urgency {
 
 /** Whether followers skip the plan's `followerSpread`, and spread over a few minutes at most. */
 export function isUrgent(policy: Policy, { isRollback = false }: Urgency): boolean {
-  return isRollback || !planRules(policy).spreadsFollowers
+  return isRollback || planRules(policy).isImmediate
 }
 
 /**
@@ -45,9 +45,9 @@ export function followersDurationMs(
   urgency: Urgency = {}
 ): number {
   const { plan, gate } = policy
-  const { hasBriefTurns, hasStages } = planRules(policy)
+  const { isImmediate, hasStages } = planRules(policy)
   const bakeMs = hasStages ? plan.stages.at(-1)?.bakeMs : gate.checkpointsMs[checkpoint.success]
-  const jitterMs = hasBriefTurns ? immediateTimes.spreadMs : ((bakeMs ?? 0) * plan.jitter) / 1_000
+  const jitterMs = isImmediate ? immediateTimes.spreadMs : ((bakeMs ?? 0) * plan.jitter) / 1_000
   const plannedMs = isUrgent(policy, urgency) ? 0 : followerSpreadOf(policy)
   return Math.max(jitterMs, plannedMs) + countSpreadMs(followers, policy, urgency)
 }

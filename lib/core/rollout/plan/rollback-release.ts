@@ -16,8 +16,8 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
  * the earlier releases have been pruned. A hotfix is judged as new code, whatever its files.
  */
 export function isRollbackRelease(trustState: TrustState, known: KnownRelease): boolean {
-  const { awaitsAnalysis, provesFirstNode } = planRules(known.body.policy)
-  return !provesFirstNode && (!awaitsAnalysis || rolledBackBy(trustState, known) !== null)
+  const { isImmediate, isHotfix } = planRules(known.body.policy)
+  return !isHotfix && (isImmediate || rolledBackBy(trustState, known) !== null)
 }
 
 /** A rollback ends a release and returns to older files. Returns the id of the ended release. */

@@ -24,7 +24,7 @@ export function smallWidth(
 ): number {
   const { members } = policy.plan
   const usual = good < 3 ? 1 : good < 5 ? 2 : Math.ceil(members / 4)
-  if (!planRules(policy).growsWithSuccesses || (!areTrusted && !policy.mode.urgent)) return usual
+  if (!planRules(policy).isPaced || (!areTrusted && !policy.mode.urgent)) return usual
   const trusted = policy.mode.urgent ? good : measured
   const admitted = growth.measured * trusted + growth.unmeasured * (good - trusted)
   return Math.max(usual, Math.min(admitted, Math.ceil(members / 2)))
@@ -39,11 +39,11 @@ export function smallSteps(
     areTrusted = true
   }: { isMeasured: boolean; nodes?: number; areTrusted?: boolean }
 ): readonly number[] {
-  const { upgradesByHalves, needsFirstSuccess } = planRules(policy)
+  const { isImmediate, needsFirstSuccess } = planRules(policy)
   const steps: number[] = []
   for (let good = 0; good < nodes;) {
     const width =
-      upgradesByHalves && (good > 0 || !needsFirstSuccess)
+      isImmediate && (good > 0 || !needsFirstSuccess)
         ? immediateWidth(nodes)
         : smallWidth(policy, { good, measured: isMeasured ? good : 0, areTrusted })
     steps.push(Math.min(width, nodes - good))

@@ -118,10 +118,7 @@ export function isSettled(context: RolloutContext, sinceMs: number): boolean {
 export function isInformed(context: RolloutContext, sinceMs: number): boolean {
   const { input, facts, wakeup } = context
   if (isSettled(context, sinceMs)) return true
-  return (
-    facts.rollout.rules.anyPeerConfirmsTurn &&
-    wakeup.synced(input.network, sinceMs, { anyPeer: true })
-  )
+  return facts.rollout.rules.isImmediate && wakeup.synced(input.network, sinceMs, { anyPeer: true })
 }
 
 /**
@@ -148,7 +145,7 @@ export function mayStart(context: RolloutContext, run: Run): boolean {
 function scheduleRecheck({ input, facts, wakeup }: RolloutContext, sinceMs = -Infinity): false {
   const { policy, rules } = facts.rollout
   const everyMs = Math.max(1, Math.floor(policy.gate.settleMs / 4))
-  const backoffMs = rules.anyPeerConfirmsTurn ? 0 : Math.floor((input.nowMs - sinceMs) / 4)
+  const backoffMs = rules.isImmediate ? 0 : Math.floor((input.nowMs - sinceMs) / 4)
   const soonMs = input.network.peers > 0 ? Math.max(SECOND, backoffMs) : everyMs
   wakeup.reached(input.nowMs + Math.min(soonMs, everyMs))
   return false
@@ -174,7 +171,7 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
   const need = rollout.policy.gate.coveragePpm
   if (rollout.policy.plan.nodes <= 1) return true
   if (input.network.coverage(rollout.id, rollout.resume) < need) return scheduleRecheck(context)
-  if (!rollout.rules.checksReportCount) return true
+  if (rollout.rules.turnBy !== 'stage') return true
   // Where nodes come and go, the signed size says nothing about how many should have reported.
   if (hasMajority(context, run)) return true
   const aggregate = input.pool.aggregate(facts.hex)
@@ -244,7 +241,7 @@ function unmetPrecondition(
   checkInput: AuthorityCheckInput
 ): Suspension | null {
   if (facts.invalid !== null) return { kind: 'condition', text: facts.invalid }
-  if (input.pool.isFull === true && networkRules(input.pool).waitsWhenFull)
+  if (input.pool.isFull === true && networkRules(input.pool).trustsReports)
     return { kind: 'pool-full' }
   const trust = checkTrustState(checkInput, false)
   if (!trust.ok) {
@@ -292,7 +289,7 @@ export function rolloutPosition(context: RolloutContext): RolloutPosition {
  */
 export function stageByWeight(context: RolloutContext): number {
   const { input, facts } = context
-  if (!facts.rollout.rules.delaysHeavyNodes) return 0
+  if (!facts.rollout.rules.hasStages) return 0
   const delayedNodes = input.pool.heldByWeight(facts.hex)
   if (delayedNodes.size === 0) return 0
   const stage = delayedNodes.get(toHex(input.self.nodeKey)) ?? 0
@@ -325,7 +322,7 @@ function versionBefore({ input, facts }: RolloutContext): number {
   const { body } = facts.known
   const own = { hex: toHex(input.self.nodeKey), running: toHex(running) }
   if (!equal(running, facts.id) && findBrokenNodes(input, facts)(own)) {
-    const hasFixStages = body.fixes !== null && facts.rollout.rules.hasFixStages
+    const hasFixStages = body.fixes !== null && facts.rollout.rules.hasStages
     return hasFixStages && (runsNamedRelease(facts, own) || excludesOlderNodes(body)) ? 2 : 3
   }
   const isSuperseded = body.supersedes !== null && equal(running, body.supersedes)
@@ -372,7 +369,7 @@ export function haltRollsBack({ input, facts }: RolloutContext, haltStage: numbe
   const { policy, rules } = facts.rollout
   if (policy.halt.onHalt !== 'undo') return false
   const isLowered = policy.halt.undoUpToPpm < defaultPolicy.halt.undoUpToPpm
-  if (!isLowered && rules.rollsBackAtAnyShare) return true
+  if (!isLowered && (rules.isPaced || rules.isIntermittent || !rules.hasStages)) return true
   if (!rules.hasStages) {
     const canaries = input.pool.reporters(facts.hex).length
     return canaries * PPM <= policy.halt.undoUpToPpm * Math.max(1, policy.plan.members)
@@ -403,7 +400,7 @@ export function turnMs(context: RolloutContext, stage: number, startMs: number):
 export function turnWindowMs(context: RolloutContext, stage: number): number {
   const { policy, rules } = context.facts.rollout
   const bakeMs = stageAt(context, stage)?.bakeMs ?? checkpointMs(context, checkpoint.success)
-  return rules.hasBriefTurns ? immediateTimes.spreadMs : (bakeMs * policy.plan.jitter) / 1_000
+  return rules.isImmediate ? immediateTimes.spreadMs : (bakeMs * policy.plan.jitter) / 1_000
 }
 
 /** Stages with at most this many canaries halt at the second failure. */

@@ -15,10 +15,10 @@ export const togetherMs = MINUTE
 /** Anyone could block an open network by silence, and an intermittent plan has places instead. */
 function limitsExposure(context: RolloutContext): boolean {
   const { input, facts } = context
-  const { holdsExpire, progress, admitsEveryNode, provesFirstNode } = rulesOf(context)
-  if (holdsExpire || progress === 'by-reports' || facts.isRollback) return false
+  const { trustsReports, isIntermittent, isImmediate, isHotfix } = rulesOf(context)
+  if (!trustsReports || isIntermittent || facts.isRollback) return false
   // Of the immediate plans, only a hotfix has files that have run nowhere.
-  return !admitsEveryNode || (provesFirstNode && !isWidenedToAll(input.trustState, facts.id))
+  return !isImmediate || (isHotfix && !isWidenedToAll(input.trustState, facts.id))
 }
 
 /** No time ends the count. The pool drops the reports of revoked members, and all at a resume. */

@@ -11,7 +11,7 @@ export function firstPlaceBlock(context: RolloutContext): string | null {
   const { id, hex, rollout } = context.facts
   const run = memory.runs[hex]
   if (node.outOfStepFor === undefined || !equal(node.outOfStepFor, id)) return null
-  if (!rollout.rules.awaitsEveryMember || !rollout.rules.awaitsAnalysis) return null
+  if (rollout.rules.hasStages || rollout.rules.isImmediate) return null
   if (run?.phase !== 'filling' || hasTried(context, run)) return null
   if (includesId(id, self.appliedNow) || node.blocksGroup === true) return null
   const { good, inFlight, required } = smallPlanProgress(context, run)

@@ -19,7 +19,7 @@ export function analysisOutcome(
   if (state === 'failed') return 'fail'
   // A result that nobody waits for can still halt the rollout. Every plan waits for `verify`.
   const isAwaited =
-    context.facts.rollout.rules.awaitsAnalysis ||
+    !context.facts.rollout.rules.isImmediate ||
     context.input.node.analysis?.isRunningVerifyCommand === true
   const isSkipped = state === 'measuring' && !isAwaited
   const hasNoData = state === null || state === 'not-measured' || isSkipped
@@ -29,8 +29,8 @@ export function analysisOutcome(
 /** Even a hotfix waits for workers that are in doubt, but only on its first node. */
 function awaitsWorkers({ input, facts }: RolloutContext): boolean {
   if (input.node.analysis?.isCheckingWorkers !== true) return false
-  const { awaitsAnalysis, provesFirstNode } = facts.rollout.rules
-  return awaitsAnalysis || (provesFirstNode && input.node.analysis.isFirstNode === true)
+  const { isImmediate, isHotfix } = facts.rollout.rules
+  return !isImmediate || (isHotfix && input.node.analysis.isFirstNode === true)
 }
 
 /** Whether the analysis of the release is under way here, in any attempt. */
@@ -86,7 +86,7 @@ export function analysisBlock(context: RolloutContext): CheckOutcome | null {
 export function awaitsAnalyses(context: RolloutContext, stage: number): boolean {
   const { facts, wakeup } = context
   const { policy } = facts.rollout
-  if (!rulesOf(context).trustsMeasurements) return false
+  if (!rulesOf(context).trustsReports) return false
   const dueMs = analysisSettings(policy).extendedMs + policy.time.reportMs
   return tallyOf(context)
     .canaries.filter(
@@ -97,8 +97,7 @@ export function awaitsAnalyses(context: RolloutContext, stage: number): boolean 
 
 export function requiresData({ facts }: RolloutContext): boolean {
   return (
-    facts.rollout.rules.awaitsAnalysis &&
-    analysisSettings(facts.rollout.policy).policy === 'require'
+    !facts.rollout.rules.isImmediate && analysisSettings(facts.rollout.policy).policy === 'require'
   )
 }
 

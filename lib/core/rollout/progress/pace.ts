@@ -18,7 +18,7 @@ export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
     healthy === null
       ? pool.aggregate(hex).measured === 0
       : !healthy.some(({ result }) => result.finding === 'measured')
-  if (!isFirstStage || !networkRules(pool).trustsSuccesses)
+  if (!isFirstStage || !networkRules(pool).trustsReports)
     return { isFirstStage, isFirstNode: isFirstStage }
   const isPassed = (healthy ?? pool.reporters(hex)).some(
     (node) => hasSucceeded(node) && !hasAbstained(node)
@@ -42,7 +42,7 @@ function healthyCanaries(pool: DecideInput['pool'], hex: string): readonly Repor
 /** Whether a paced plan has spent its wait on the first node, so that the others follow quickly. */
 export function isFirstNodeDone(context: RolloutContext): boolean {
   return (
-    rulesOf(context).followsFirstNode &&
+    rulesOf(context).widensOnPasses &&
     !precedentOf(context.input.pool, context.facts.hex).isFirstNode
   )
 }
@@ -69,8 +69,7 @@ function isStageMeasured(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const aggregate = input.pool.aggregate(facts.hex)
   const counts = stageCounts(context, run)
-  if (!rulesOf(context).trustsSuccesses || counts === undefined || counts.measured === 0)
-    return false
+  if (!rulesOf(context).trustsReports || counts === undefined || counts.measured === 0) return false
   // A node without a result may be confirming a regression, and the first stage has no other basis.
   const isFirst = counts.measured === aggregate.measured
   const maxPending = Math.floor(counts.canaries / (isFirst ? 20 : 10))
@@ -94,7 +93,7 @@ function isStageReported(context: RolloutContext, run: Run): boolean {
 export function mayEndBakeEarly(context: RolloutContext, run: Run): boolean {
   const { policy } = context.facts.rollout
   // After a brake or pause the stage bakes in full, so that people can act.
-  if (!rulesOf(context).endsBakeEarly || (run.lapsedMs ?? null) !== null) return false
+  if (!rulesOf(context).widensOnPasses || (run.lapsedMs ?? null) !== null) return false
   if (!isStageMeasured(context, run) && !isStageReported(context, run)) return false
   const turnsMs = ((stageAt(context, run.stage)?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
   return context.wakeup.reached(run.startMs + turnsMs + policy.gate.settleMs)

@@ -27,8 +27,8 @@ export function resourceHolders(context: RolloutContext): readonly Reporter[] {
   const { pool } = context.input
   const { hex } = context.facts
   const { held, n } = pool.aggregate(hex)
-  const { trustsMeasurements, holdsForSigners } = rulesOf(context)
-  if (held === 0 || !(trustsMeasurements || holdsForSigners)) return []
+  const { trustsReports, holdsForSigners } = rulesOf(context)
+  if (held === 0 || !(trustsReports || holdsForSigners)) return []
   const holders = tallyOf(context).doubts.filter(
     ({ conflict, stage }) => !conflict && !isResourceHoldOverridden(context, stage)
   )

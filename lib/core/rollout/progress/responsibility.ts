@@ -34,8 +34,8 @@ export function responsibilitiesOf(
 
 /** Whether this node has the most responsibility in a staged plan, and so waits for its completion. */
 export function followsAllStages(input: DecideInput, rollout: Rollout): boolean {
-  const { progress } = rollout.rules
-  if (progress !== 'by-stage' || rollout.policy.mode.order === 'random') return false
+  const { hasStages, isIntermittent } = rollout.rules
+  if (!hasStages || isIntermittent || rollout.policy.mode.order === 'random') return false
   const reported = input.network.responsibilities?.()
   const ownKey = toHex(input.self.nodeKey)
   const own = reported?.get(ownKey) ?? 0

@@ -114,14 +114,14 @@ function widthOf(
   const { input, facts } = context
   if (goesByHalves(context, good))
     return immediateWidth(good.length + inFlight.length + waiting.length)
-  const { trustsSuccesses: areTrusted } = networkRules(input.pool)
+  const { trustsReports: areTrusted } = networkRules(input.pool)
   const vouching = good.filter((node) => !hasAbstained(node)).length
   const measured = areTrusted ? Math.min(vouching, input.pool.aggregate(facts.hex).measured) : 0
   return smallWidth(facts.rollout.policy, { good: vouching, measured, areTrusted })
 }
 
 function goesByHalves({ facts: { rollout } }: RolloutContext, good: readonly Reporter[]): boolean {
-  return rollout.rules.upgradesByHalves && (good.length > 0 || !rollout.rules.needsFirstSuccess)
+  return rollout.rules.isImmediate && (good.length > 0 || !rollout.rules.needsFirstSuccess)
 }
 
 function stateOf(context: RolloutContext, run: Run, reporter: Reporter): ReporterState {
@@ -192,7 +192,7 @@ function queueOf(
     if (isWithdrawnAndWaiting(member)) return Number.MAX_SAFE_INTEGER
     if (run.small.late.includes(hex)) return 4 + run.small.late.indexOf(hex)
     if (withdrawn.has(hex) && presence.has(hex)) return hasTakenTurn(context, run, hex) ? 1 : 2
-    if (withdrawn.has(hex) || (heldBack && facts.rollout.rules.heldNodesGoLast)) return 3
+    if (withdrawn.has(hex) || (heldBack && facts.rollout.rules.widensEarly)) return 3
     return isBroken(member) ? -1 : 0
   }
   const online = order.filter(

@@ -55,7 +55,7 @@ export function assignedNodes(
     return null
   const byStage = cached(cache, members, () => new Map())
   const { fixes } = rollout.known.body
-  const fixed = fixes !== null && rollout.rules.hasFixStages ? toHex(fixes) : null
+  const fixed = fixes !== null && rollout.rules.hasStages ? toHex(fixes) : null
   const repaired = fixed === null ? [] : pool.reporters(rollout.hex).filter(isInFixStage)
   return cached(byStage, `${rollout.hex} ${stage} ${repaired.length}`, () =>
     members.filter((member) => {

@@ -18,7 +18,7 @@ export function restartsBaseline({ facts }: Pick<RolloutContext, 'facts'>): bool
 
 /** Why this node is excluded from both arms, or null. Decided before any upgrade. */
 function exclusionReason({ input, facts }: RolloutContext): string | null {
-  if (!facts.rollout.rules.hasBaseline) return null
+  if (!facts.rollout.rules.hasStages) return null
   if (input.node.health?.isBad === true) return 'the running version is unhealthy'
   const refuses = restartsBaseline({ facts }) && input.self.refusesRestart === true
   return refuses ? 'baseline restarts are disabled' : null

@@ -100,7 +100,7 @@ export function takeCensus(
 
 /** Whether only this node's `policy.attest` keeps it from a queue, which would wait for it in turn. */
 function awaitsAttestations(input: DecideInput, open: ReleaseFacts): boolean {
-  if ((input.self.attest ?? 0) === 0 || !open.rollout.rules.awaitsEveryMember) return false
+  if ((input.self.attest ?? 0) === 0 || open.rollout.rules.hasStages) return false
   const own = authorityCheckInput(input)
   return !checkAttestations(own, open).ok && checkAttestations({ ...own, attest: 0 }, open).ok
 }

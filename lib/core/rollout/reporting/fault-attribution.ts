@@ -81,8 +81,8 @@ export function isUnproven({ input: { node, pool }, facts }: RolloutContext): bo
   if (node.running === null || !equal(node.running, facts.id)) return false
   if (node.health?.isUnproven === true) return true
   if (node.health?.awaitsTraffic !== true) return false
-  const { awaitsAnalysis, provesFirstNode } = facts.rollout.rules
-  return awaitsAnalysis || (provesFirstNode && precedentOf(pool, facts.hex).isFirstNode)
+  const { isImmediate, isHotfix } = facts.rollout.rules
+  return !isImmediate || (isHotfix && precedentOf(pool, facts.hex).isFirstNode)
 }
 
 /** Whether the app works here, and after a first install has done so for a while. */
@@ -108,7 +108,7 @@ function mayCrashAgain(context: RolloutContext): boolean {
  */
 export function allowsRetry(context: RolloutContext, run: Run): boolean {
   const { stagePlan, policy, rules } = context.facts.rollout
-  if (rules.alwaysRetries) return true
+  if (!rules.hasStages || rules.isHotfix) return true
   if (policy.gate.failFast === 'off') return false
   if (isFailFastStage(stagePlan, 1)) return true
   const { n } = context.input.pool.aggregate(context.facts.hex)

@@ -64,7 +64,7 @@ function isTurnLeft(context: RolloutContext, run: Run): boolean {
   const members = channelMembers(input, facts.rollout)
   if (members.length < facts.rollout.stagePlan.nodes && !isCensusOver(context, run)) return true
   const ownKey = toHex(input.self.nodeKey)
-  if (facts.rollout.rules.awaitsEveryMember) {
+  if (!facts.rollout.rules.hasStages) {
     const { required, inFlight, retrying } = smallPlanProgress(context, run)
     // A canary that has yet to begin would give way to this node.
     const beginning = [...inFlight, ...retrying].filter((node) => !runsRelease(context, node))
@@ -87,7 +87,7 @@ export function withdrawOutOfTurn(
   run: Run,
   position: RolloutPosition
 ): EvidenceUpdate | null {
-  if (!context.facts.rollout.rules.awaitsEveryMember || run.phase !== 'filling') return null
+  if (context.facts.rollout.rules.hasStages || run.phase !== 'filling') return null
   if (!hasFailedOutOfTurn(context) || canaryEnrolment(run)?.isReporter === true) return null
   const request = { arm: 'canary', stage: run.stage, position } as const
   const enrolled = enrol(context, { ...run, enrolments: [] }, request)

@@ -283,7 +283,7 @@ function failedUpgradeOutcome(
   const ownKey = toHex(input.self.nodeKey)
   const isOnlyFailure = tallyOf(context).everFailed.every(({ hex }) => hex === ownKey)
   const memory = { failedMs: input.nowMs, failedTries: tries }
-  const mayGoOn = isOnlyFailure || facts.rollout.rules.retriesAfterOthersFailed
+  const mayGoOn = isOnlyFailure || facts.rollout.rules.isPacedQueue
   const isFirst =
     tries === 1 && mayGoOn && enrolled.seq === reportSeq.enrolment && allowsRetry(context, run)
   if (isFirst) {
@@ -353,7 +353,7 @@ function checkpointOutcome(
   enrolled: OwnEnrolment,
   { sinceMs, tries }: { readonly sinceMs: number; readonly tries: number }
 ): OutcomeUpdate | null {
-  const { input, facts, wakeup } = context
+  const { input, wakeup } = context
   // Failing members must learn at once that the release is no fix, even if this app fails with them.
   const hold = canaryVerdictOn(context) === 'failing' ? holdReport(enrolled) : null
   if (hold !== null) return recordSuccess(context, enrolled, hold, tries)
@@ -367,7 +367,7 @@ function checkpointOutcome(
   for (const at of checkpoints.slice(seq)) wakeup.reached(sinceMs + checkpointMs(context, at))
   const isCanary = enrolled.arm === 'canary'
   const success = isCanary ? dueSuccessReport(context, enrolled, seq, sinceMs) : null
-  const isCheckpoint = seq > enrolled.seq && seq >= facts.rollout.rules.firstReportSeq
+  const isCheckpoint = seq > enrolled.seq && seq >= firstReportSeq(context)
   const hasRegressed = isCanary && analysisOutcome(context) === 'fail'
   if (hasRegressed || (isBad && (isCheckpoint || success !== null))) {
     const failure = { seq: Math.max(seq, enrolled.seq + 1), tries: tries + 1 }
@@ -493,26 +493,33 @@ function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
 /** Whether a node that has nothing to measure has been observed for long enough. */
 function wasObservedLongEnough(context: RolloutContext, sinceMs: number): boolean {
   const { rules } = context.facts.rollout
-  if (rules.earlySuccessBy === 'handover') {
+  if (rules.isImmediate) {
     const { pool, node, nowMs } = context.input
-    const isFirst = rules.provesFirstNode && precedentOf(pool, context.facts.hex).isFirstNode
+    const isFirst = rules.isHotfix && precedentOf(pool, context.facts.hex).isFirstNode
     if (!isFirst) return context.wakeup.reached(sinceMs + immediateTimes.provenMs)
     // After an exclusive handover, the app may take long to pass its first probe.
     const healthyMs = Math.max(sinceMs, nowMs - (node.healthyForMs ?? Infinity))
     return context.wakeup.reached(healthyMs + immediateTimes.firstProvenMs)
   }
   // The updater holds its result back for as long as it needs.
-  if (rules.earlySuccessBy === 'updater') return context.input.self.isInstallation === true
-  if (rules.earlySuccessBy === 'nothing' || !rules.hasEarlyResults) return false
+  if (rules.isIntermittent) return context.input.self.isInstallation === true
+  if (!rules.isPacedQueue) return false
   return context.wakeup.reached(sinceMs + idleObservationMs(context))
 }
 
 /** The number that the node has earned, or 0. */
-function reachedSeq({ facts }: RolloutContext, passed: number, hasResult: boolean): number {
-  const { earlyResultSeq, firstReportSeq, successCloses } = facts.rollout.rules
-  const seq = Math.max(passed, hasResult ? earlyResultSeq : 0)
-  if (seq < firstReportSeq) return 0
-  return successCloses ? Math.max(seq, reportSeq.closing) : seq
+function reachedSeq(context: RolloutContext, passed: number, hasResult: boolean): number {
+  const { isImmediate, isPacedQueue, isPaced, isIntermittent } = context.facts.rollout.rules
+  if (hasResult && (isImmediate || isPacedQueue)) return Math.max(passed, reportSeq.closing)
+  const seq = hasResult && (isPaced || isIntermittent) ? Math.max(passed, reportSeq.first) : passed
+  if (seq < firstReportSeq(context)) return 0
+  // The last node of a paced queue is observed no longer than the others.
+  return isPacedQueue ? Math.max(seq, reportSeq.closing) : seq
+}
+
+/** In a queue, the first number is kept for a retry, a withdrawal or a delay. */
+function firstReportSeq({ facts }: RolloutContext): number {
+  return facts.rollout.rules.hasStages ? reportSeq.first : reportSeq.success
 }
 
 /**
@@ -534,7 +541,7 @@ function dueDelayReport(
   { seq, enrolMs }: OwnEnrolment
 ): SuccessReport | null {
   const { policy, rules } = context.facts.rollout
-  if (!rules.awaitsEveryMember || seq > reportSeq.enrolment) return null
+  if (rules.hasStages || seq > reportSeq.enrolment) return null
   if (!isAnalysing(context) && !isUnproven(context)) return null
   const { migrateMs, startMs, shadowMs } = policy.time
   const dueMs = enrolMs + checkpointMs(context, checkpoint.success) + migrateMs + startMs + shadowMs

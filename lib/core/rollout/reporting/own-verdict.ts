@@ -24,7 +24,7 @@ export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate
   const membership = input.pool.memberOf(nodeKey)
   const isVoter =
     member &&
-    (networkRules(input.pool).hasVerdicts || due.word === 'completed') &&
+    (networkRules(input.pool).trustsReports || due.word === 'completed') &&
     membership !== null &&
     !rollout.excluded.has(toHex(nodeKey)) &&
     verdictRank(rollout.draw, nodeKey) < verdictCutoff(rollout.stagePlan.nodes)

@@ -19,7 +19,7 @@ export function mustWithdraw(context: RolloutContext): boolean {
     return true
   if (context.input.node.health?.isUnprobed === true) return true
   // A stage waits only for its quota, and withdrawals would displace its reporters.
-  return context.facts.rollout.rules.awaitsEveryMember && isIneligible(context)
+  return !context.facts.rollout.rules.hasStages && isIneligible(context)
 }
 
 /**
@@ -55,7 +55,7 @@ export function hasYieldedTurn(context: RolloutContext): boolean {
  */
 export function isStandingBy(context: RolloutContext): boolean {
   const { input, facts } = context
-  if (!facts.rollout.rules.awaitsEveryMember || input.node.busy !== null) return false
+  if (facts.rollout.rules.hasStages || input.node.busy !== null) return false
   const run = input.memory.runs[facts.hex]
   if (run === undefined || !hasWithdrawn(run)) return false
   return hasYieldedTurn(context) || mustWithdraw(context)
@@ -81,7 +81,7 @@ function hasFailedFirstShadow({ input, facts }: RolloutContext): boolean {
 function delaysQueue(context: RolloutContext): boolean {
   const { input, facts } = context
   const run = input.memory.runs[facts.hex]
-  if (facts.rollout.rules.heldNodesGoLast || run === undefined || !isTooNew(context)) return false
+  if (facts.rollout.rules.widensEarly || run === undefined || !isTooNew(context)) return false
   return smallPlanProgress(context, run).required.some(({ key }) => !equal(key, input.self.nodeKey))
 }
 

@@ -20,7 +20,7 @@ const transitionsMax = 256
 /** Advances the run until it stops changing. */
 export function advanceRun(context: RolloutContext, run: Run): Run {
   const { rules } = context.facts.rollout
-  if (rules.progress === 'by-reports') return stepIntermittent(context, run)
+  if (rules.isIntermittent) return stepIntermittent(context, run)
   const steps = rules.hasStages ? stagedPlan : smallPlan
   let current = noteDepartures(context, run)
   for (let i = 0; i < transitionsMax; i++) {

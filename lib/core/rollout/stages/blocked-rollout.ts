@@ -64,9 +64,9 @@ export function yieldsTo(
       isOvertaken(context, run, queued)
     )
   const { stagePlan, rules } = facts.rollout
-  if (rules.progress === 'by-reports')
+  if (rules.isIntermittent)
     return run.phase === 'hold' || (isActive(run) && isUntouched(context, run))
-  const isFailureRare = !rules.discountsRareFailures || stagePlan.nodes <= singleFailureNodesMax
+  const isFailureRare = !rules.hasStages || stagePlan.nodes <= singleFailureNodesMax
   const { ok, failed } = input.pool.shadows(facts.hex)
   const hasFailedShadow = isFailureRare && failed > 0 && ok === 0
   if (run.phase === 'shadow')
@@ -87,7 +87,7 @@ export function yieldsTo(
     context.wakeup.reached(node.receivedMs + reportDueMs(context, checkpoint.success))
   const exposed = membersAtLimit(context, run)
   if (exposed.length > 0 && exposed.every(isOut)) return true
-  if (rules.progress === 'by-node')
+  if (!rules.hasStages)
     return run.phase === 'hold' || (isSmallPlanIdle(context, run) && knowsReports(context, run))
   if (run.phase === 'filling') return cannotFill(context, run) && knowsReports(context, run)
   const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).canaries > 0
@@ -109,7 +109,7 @@ function followsPeerAhead(
 ): boolean {
   const { input, facts } = context
   const { pool, nowMs, self, trustState } = input
-  if (networkRules(pool).reportsEndOlderRollouts) return false
+  if (networkRules(pool).trustsReports) return false
   const isAhead = ({ key, hex }: Pick<Reporter, 'key' | 'hex'>): boolean =>
     !equal(key, self.nodeKey) && pool.presence.get(hex)?.state === 'started'
   if (facts.rollout.stagePlan.nodes > singleFailureNodesMax) return false
@@ -226,9 +226,9 @@ export function findAwaited(context: RolloutContext, run: Run): Wait | null {
   }
 
   const { rules } = facts.rollout
-  if (rules.progress === 'by-reports') return isActive(run) ? intermittentWait(context) : null
+  if (rules.isIntermittent) return isActive(run) ? intermittentWait(context) : null
   if (run.staged.awaitsBroken === true && isActive(run)) return { kind: 'broken-member' }
-  if (rules.progress === 'by-stage' && (isActive(run) || run.phase === 'stalled')) {
+  if (rules.hasStages && (isActive(run) || run.phase === 'stalled')) {
     const isFilling =
       run.staged.bakeMs === null && !(run.staged.solo && input.pool.aggregate(facts.hex).n > 0)
     const missing = (isFilling ? (nodesYetToUpgrade(context, run) ?? []) : []).filter(isHere)

@@ -28,17 +28,17 @@ import { hasSoloCanaryFailed } from './solo-canary.ts'
 /** Whether the results call for a halt. In an open network, they only hold the rollout. */
 export function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
-  const { hasStages, haltsOnSecondFailure, haltsOnFailureRate } = rulesOf(context)
+  const { hasStages, widensOnPasses, isImmediate } = rulesOf(context)
   if (hasConfirmedFailures(context)) return true
   const { x, n } = input.pool.aggregate(facts.hex)
   if (!hasStages) {
     const attempts = unacceptedAttempts(input, facts)
     // A paced queue allows for unrelated failures on different nodes.
-    const isTooMany = haltsOnSecondFailure ? attempts >= 2 : isBeyondChance(attempts, n)
+    const isTooMany = widensOnPasses ? isBeyondChance(attempts, n) : attempts >= 2
     return isTooMany || hasRepeatedSilence(context, run)
   }
   // An immediate rollout leaves the gate no baseline.
-  if ((haltsOnFailureRate && isBeyondChance(x, n)) || failsGate(context)) return true
+  if ((isImmediate && isBeyondChance(x, n)) || failsGate(context)) return true
   if (hasSoloCanaryFailed(context, run) || hasRepeatedSilence(context, run)) return true
   return failsFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)
 }
@@ -54,10 +54,10 @@ function failsGate({ input, facts: { hex, rollout } }: RolloutContext): boolean 
  */
 function hasConfirmedFailures(context: RolloutContext): boolean {
   const { input, facts } = context
-  const { haltsAfterCompletion, discountsRareFailures } = rulesOf(context)
+  const { haltsAfterCompletion, hasStages } = rulesOf(context)
   if (!haltsAfterCompletion) return false
   const { confirmed, n } = input.pool.aggregate(facts.hex)
-  return confirmed > (discountsRareFailures ? Math.max(1, Math.floor(n / 100)) : 0)
+  return confirmed > (hasStages ? Math.max(1, Math.floor(n / 100)) : 0)
 }
 
 /** In tiny first stages, a second failed attempt halts. In larger ones, the first reporters would decide alone. */
@@ -84,7 +84,7 @@ function hasFailedEverywhere(context: RolloutContext, run: Run): boolean {
 /** Returns the run with a pending halt, or null if the results call for none. */
 export function beginHalt(context: RolloutContext, run: Run): Run | null {
   const { input, wakeup } = context
-  if (!rulesOf(context).reportsCanHalt || !hasHaltEvidence(context, run)) return null
+  if (!rulesOf(context).trustsReports || !hasHaltEvidence(context, run)) return null
   // Nodes may fail after a stall, or a partition may heal, and only a halt rolls back the others.
   if (run.phase === 'stalled') {
     // New evidence wakes the node anyway, and a stall can last weeks, so poll rarely.

@@ -23,7 +23,7 @@ import { quotaOf } from '../../grounds/tally.ts'
 export function missingEvidence(context: RolloutContext, run: Run): readonly Wait[] {
   const { input, facts } = context
   const { rollout } = facts
-  if (!rollout.rules.holdsForMoreEvidence) return []
+  if (rollout.rules.isIntermittent) return []
   const aggregate = input.pool.aggregate(facts.hex)
   const planned = stageAt(context, run.stage)
   const next = stageAt(context, run.stage + 1)
@@ -110,7 +110,7 @@ function nextStepPpm(context: RolloutContext, { stage }: Run): number {
 
 /** Evidence against the release: worse than the baseline nodes, above the ceiling, or above a fixed threshold. */
 export function evidenceToHold(context: RolloutContext, run: Run): readonly Wait[] {
-  if (rulesOf(context).progress === 'by-reports') return intermittentHold(context)
+  if (rulesOf(context).isIntermittent) return intermittentHold(context)
   if (isOpenHoldOver(context, run)) return []
   const waits: Wait[] = []
   const renewed = renewedFailures(context)
@@ -129,7 +129,7 @@ export function isOpenHoldOver(context: RolloutContext, { stage, staged }: Run):
     return false
   // A widen may come before a node has begun to hold.
   const sinceMs = staged.openHeldMs ?? (isHeldForSigners(context) ? 0 : null)
-  return rulesOf(context).holdsExpire && sinceMs !== null && hasOpenHoldEnded(context, sinceMs)
+  return !rulesOf(context).trustsReports && sinceMs !== null && hasOpenHoldEnded(context, sinceMs)
 }
 
 /** Metrics carry no date, so a `widen` accepts them only up to the stage that it opens. */

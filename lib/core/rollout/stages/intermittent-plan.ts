@@ -74,7 +74,7 @@ function mayInstall(
   const { stage, openedMs, passed, canaries } = progress
   const own = position.stage === null ? undefined : stageAt(context, position.stage)
   if (own === undefined) return false
-  if (facts.rollout.rules.admitsEveryNode) return true
+  if (facts.rollout.rules.isImmediate) return true
   // Staying on a broken release is no safer, so one pass is enough for all who run it.
   if (own.population === 1) return own.step === 1 || passed > 0
   if (stage.stage === facts.rollout.stagePlan.list.length) return true

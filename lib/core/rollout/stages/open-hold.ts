@@ -14,8 +14,8 @@ import type { WaysOut } from '../state/wait.ts'
  */
 export function isHeldForSigners(context: RolloutContext): boolean {
   const { input, facts } = context
-  const { holdsExpire, holdsForSigners } = rulesOf(context)
-  if (!holdsExpire || !holdsForSigners) return false
+  const { trustsReports, holdsForSigners } = rulesOf(context)
+  if (trustsReports || !holdsForSigners) return false
   return failedCanaries(input, facts).length + input.pool.shadows(facts.hex).failed > 0
 }
 

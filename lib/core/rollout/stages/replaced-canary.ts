@@ -21,7 +21,7 @@ export function awaitsOtherCanary(context: RolloutContext, run: Run): boolean {
 function mayHaveBeenReplaced(context: RolloutContext): boolean {
   const { input, facts, wakeup } = context
   const { bootedMs } = input.node
-  if (bootedMs === undefined || facts.rollout.rules.admitsEveryNode) return false
+  if (bootedMs === undefined || facts.rollout.rules.isImmediate) return false
   return !wakeup.reached(bootedMs + rejoinMs) && !isInformed(context, bootedMs)
 }
 
@@ -32,7 +32,7 @@ function mayHaveBeenReplaced(context: RolloutContext): boolean {
  */
 function hasOtherCanary(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
-  if (facts.rollout.rules.admitsEveryNode) return false
+  if (facts.rollout.rules.isImmediate) return false
   const ownKey = toHex(input.self.nodeKey)
   // Its operator has chosen the release, whatever other nodes run. An excluded node has only lost its turn.
   if (canaryEnrolment(run)?.isOutOfTurn === true && !facts.rollout.excluded.has(ownKey))

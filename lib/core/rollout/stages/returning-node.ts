@@ -24,7 +24,7 @@ function quietEndMs(context: RolloutContext, run: Run): number | null {
   const { stagePlan, policy, rules } = context.facts.rollout
   const isTiny = stagePlan.nodes * armsAt(context, planned).canariesPpm <= tinyNodes * PPM
   const isBrief = policy.plan.fillWithinMs <= 2 * quietMs
-  return !rules.hasQuietPeriod || isTiny || isBrief ? null : fromMs
+  return !rules.hasStages || isTiny || isBrief ? null : fromMs
 }
 
 /** Whether the node is still in its quiet period and so belongs to no arm. */

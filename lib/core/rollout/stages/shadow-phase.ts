@@ -77,11 +77,11 @@ export function leaveShadow(
   const { approvals } = facts.rollout.policy
   const state = shadowState(context, run)
   if (state === 'failed') {
-    if (rulesOf(context).reportsCanHalt) return { ...run, phase: 'pending-halt', crossedMs: nowMs }
+    if (rulesOf(context).trustsReports) return { ...run, phase: 'pending-halt', crossedMs: nowMs }
     if (!hasOpenHoldEnded(context, run.startMs)) return run
     return withStaged(fill(run, 1, nowMs), { solo: true, unchecked: true })
   }
-  const isWaived = facts.rollout.rules.skipsOptionalShadow && approvals.shadow !== 'require'
+  const isWaived = facts.rollout.rules.isImmediate && approvals.shadow !== 'require'
   if (state === 'passed' || isWaived) return fill(run, 1, nowMs)
   // A late node may find that others have already started stage 1.
   const isBegun = input.pool.aggregate(facts.hex).n > 0

@@ -45,7 +45,7 @@ export function updateQueue(context: RolloutContext, run: Run, { waiting, free }
  */
 function ownTurnMs(context: RolloutContext): number {
   const { input, facts } = context
-  const isAgreed = !facts.rollout.rules.anyPeerConfirmsTurn && isFirstNodeDone(context)
+  const isAgreed = !facts.rollout.rules.isImmediate && isFirstNodeDone(context)
   return input.nowMs - (isAgreed ? facts.rollout.policy.gate.settleMs : 0)
 }
 
@@ -63,7 +63,7 @@ export function hasMissedTurn(context: RolloutContext, run: Run, hex: string): b
  */
 function turnTimeoutMs(context: RolloutContext, isSelf: boolean): number {
   const { policy, rules } = context.facts.rollout
-  if (rules.hasBriefTurns) return immediateTimes.turnMs - (isSelf ? immediateTimes.provenMs : 0)
+  if (rules.isImmediate) return immediateTimes.turnMs - (isSelf ? immediateTimes.provenMs : 0)
   const { settleMs } = policy.gate
   // A node confirms its turn for a settle period, and must not give it up meanwhile.
   const turnMs = Math.max(checkpointMs(context, checkpoint.success), settleMs)

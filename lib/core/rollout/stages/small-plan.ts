@@ -74,7 +74,7 @@ export function smallPlanWaits(context: RolloutContext, run: Run): readonly Wait
 export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
   if (run.phase !== 'filling' || run.small.nextMs === null || isSuspended(context)) return false
-  if (facts.rollout.rules.anyPeerConfirmsTurn)
+  if (facts.rollout.rules.isImmediate)
     return isBriefTurnConfirmed(context, run, run.small.nextMs) && input.self.member
   // After a brake ends, wait a full bake, which in a small plan lasts until the success checkpoint.
   const lapsedMs = run.lapsedMs ?? null
@@ -84,7 +84,7 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const { settleMs } = facts.rollout.policy.gate
   const isAgreed =
     input.self.shortLived === true ||
-    (facts.rollout.rules.presenceConfirmsTurn && haveAllJoined(context)) ||
+    (facts.rollout.rules.isPacedQueue && haveAllJoined(context)) ||
     wakeup.reached(run.small.nextMs + settleMs)
   return isAgreed && isSettled(context, run.small.nextMs) && input.self.member
 }
@@ -102,7 +102,7 @@ function isBriefTurnConfirmed(context: RolloutContext, run: Run, nextMs: number)
 
 /** Two nodes that overlook each other do little harm, unless one of them must go first. */
 function syncsAhead({ facts: { rollout, isRollback } }: RolloutContext): boolean {
-  return rollout.rules.hasBriefTurns && (!rollout.rules.needsFirstSuccess || isRollback)
+  return rollout.rules.isImmediate && (!rollout.rules.needsFirstSuccess || isRollback)
 }
 
 /** Keeps the node that follows the next ones in sync, in case one of them is skipped. */
@@ -135,9 +135,9 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const isHeld = resourceHolders(context).length > 0
   if (!hasFailed && !isHeld && hasEnded(context, run, progress)) return completeRun(context, run)
   if (!run.suspension && isOpenWaitOver(context, run)) return proceedIndependently(context, run)
-  const { toleratesFailures, reportsCanStall } = rulesOf(context)
-  const mayRecover = toleratesFailures && progress.inFlight.length > 0
-  if (hasFailed && !mayRecover && reportsCanStall)
+  const { isPaced, trustsReports } = rulesOf(context)
+  const mayRecover = isPaced && progress.inFlight.length > 0
+  if (hasFailed && !mayRecover && trustsReports)
     return withSmall({ ...run, phase: 'stalled' }, { nextMs: null })
   const silent = [...progress.silent, ...lostCanaries(context, run)].filter(
     (node) => !isAccepted(context, node)
@@ -155,7 +155,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
     if (!wakeup.reached(since + 4 * checkpointMs(context, checkpoint.success))) return onHold
     // Without failures, go on one node at a time, as far as the switch rule allows. Otherwise stall.
     if (unacceptedAttempts(input, context.facts) > 0)
-      return reportsCanStall ? { ...onHold, phase: 'stalled' } : onHold
+      return trustsReports ? { ...onHold, phase: 'stalled' } : onHold
     return withSmall(
       { ...onHold, phase: 'filling', heldSinceMs: null },
       { hasDoubledDeadlines: true }
@@ -172,15 +172,15 @@ function stepActive(context: RolloutContext, run: Run): Run {
  */
 function hasBlockingFailure(context: RolloutContext, progress: SmallPlanProgress): boolean {
   if (context.facts.widenTo === 0) return !areFailuresTolerated(context, progress)
-  return !rulesOf(context).reportsCanHalt && progress.failed.length > 0
+  return !rulesOf(context).trustsReports && progress.failed.length > 0
 }
 
 /** The time for which the signers were awaited does not count towards `openHold`, or as a turn. */
 function restartAfterWiden(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
-  const { holdsExpire, holdsForSigners } = rulesOf(context)
+  const { trustsReports, holdsForSigners } = rulesOf(context)
   const atMs = acceptanceMs(facts)
-  if (!holdsExpire || run.startMs >= atMs || !wakeup.reached(atMs) || !holdsForSigners) return run
+  if (trustsReports || run.startMs >= atMs || !wakeup.reached(atMs) || !holdsForSigners) return run
   return withSmall({ ...run, startMs: input.nowMs }, { front: {} })
 }
 
@@ -189,10 +189,7 @@ function areFailuresTolerated(
   { facts }: RolloutContext,
   { failed, good }: SmallPlanProgress
 ): boolean {
-  return (
-    failed.length === 0 ||
-    (facts.rollout.rules.toleratesFailures && good.length >= 3 * failed.length)
-  )
+  return failed.length === 0 || (facts.rollout.rules.isPaced && good.length >= 3 * failed.length)
 }
 
 /**
@@ -201,7 +198,7 @@ function areFailuresTolerated(
  */
 export function isOpenWaitOver(context: RolloutContext, { startMs, stage }: Run): boolean {
   const { input, facts, wakeup } = context
-  if (!rulesOf(context).holdsExpire || stage === 0) return false
+  if (rulesOf(context).trustsReports || stage === 0) return false
   const { draw, policy } = facts.rollout
   const turnMs = (policy.gate.checkpointsMs[checkpoint.success] ?? 0) * policy.plan.members
   const u = jitterDraw({ draw, stage, nodeKey: input.self.nodeKey })

@@ -79,7 +79,7 @@ function hasHealthyCandidate(context: RolloutContext, run: Run): boolean {
 
 /** A release command needs only one run, and a hotfix one success. */
 function awaitsHealthyCanary({ facts: { rollout } }: RolloutContext): boolean {
-  return !rollout.rules.skipsBakes && !runsReleaseCommand(rollout.policy)
+  return !rollout.rules.isImmediate && !runsReleaseCommand(rollout.policy)
 }
 
 /** Whether a broken node has passed, which lets the other broken nodes follow. */
@@ -124,7 +124,7 @@ export function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run)
 export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   if (!run.staged.solo || run.staged.awaitsBroken === true) return run
-  const isExpired = rulesOf(context).holdsExpire && hasOpenHoldEnded(context, run.startMs)
+  const isExpired = !rulesOf(context).trustsReports && hasOpenHoldEnded(context, run.startMs)
   const isWaived = !facts.rollout.rules.needsFirstSuccess
   const isTooEarly = awaitsHealthyCanary(context) && stageAt(context, run.stage)?.population === 1
   const mayOpen = isWaived || (!isTooEarly && (isExpired || hasSoloPassed(context, run)))
@@ -146,8 +146,7 @@ function hasSoloPassed(context: RolloutContext, run: Run): boolean {
 
 /** The reason to stall after two lost canaries, or null. Only the signers can then continue. */
 export function soloStall(context: RolloutContext, run: Run): Wait | null {
-  if (!run.staged.solo || !rulesOf(context).reportsCanStall || isFixProven(context, run))
-    return null
+  if (!run.staged.solo || !rulesOf(context).trustsReports || isFixProven(context, run)) return null
   const { lost } = soloProgress(context, run)
   return lost < canariesMax ? null : { kind: 'solo-canaries-lost', count: lost }
 }

@@ -80,7 +80,7 @@ function leaveWaiting(context: RolloutContext, run: Run): Run {
   // A params release has no new program to run in a shadow.
   const isSkipped = policy.approvals.shadow === 'off' || facts.known.body.kind === 'params'
   const { rules } = facts.rollout
-  const goesAlone = runsReleaseCommand(policy) || (rules.skipsBakes && rules.needsFirstSuccess)
+  const goesAlone = runsReleaseCommand(policy) || (rules.isImmediate && rules.needsFirstSuccess)
   const next = withStaged(run, { solo: run.staged.solo || goesAlone })
   if (isSkipped) return startStage(next, 1, input.nowMs)
   return { ...next, phase: 'shadow', startMs: input.nowMs }
@@ -108,7 +108,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const next = endSoloIfPassed(context, waitForBrokenCanary(context, judged))
   const widened = widenByQuorum(context, next)
   if (widened !== null) return widened
-  const isOver = facts.rollout.rules.skipsBakes && hasImmediateSucceeded(context, next)
+  const isOver = facts.rollout.rules.isImmediate && hasImmediateSucceeded(context, next)
   if (isOver && evidenceToHold(context, next).length === 0) return completeRun(context, next)
   return next.phase === 'filling' ? leaveFilling(context, next) : leaveBaking(context, next)
 }
@@ -120,7 +120,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
 function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const { input, facts } = context
   if (facts.widenTo <= run.stage || run.stage < 1 || isSuspended(context)) return null
-  if (hasHaltEvidence(context, run) && rulesOf(context).reportsCanHalt) return null
+  if (hasHaltEvidence(context, run) && rulesOf(context).trustsReports) return null
   const firstMs = (stageAt(context, 1)?.bakeMs ?? 0) * run.staged.bakeTimes
   const baked =
     run.stage > 1 || (run.staged.bakeMs !== null && input.nowMs >= run.staged.bakeMs + firstMs)
@@ -128,7 +128,7 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const mayWiden =
     baked ||
     (isHeldForSigners(context) && !awaitsSigners(context)) ||
-    facts.rollout.rules.skipsBakes ||
+    facts.rollout.rules.isImmediate ||
     mayEndBakeEarly(context, run)
   return mayWiden ? startStage(run, facts.widenTo, input.nowMs) : null
 }
@@ -271,7 +271,7 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
     if (!isBaked) return baking
     if (stageAt(context, run.stage + 1) === undefined) return completeRun(context, baking)
     // The nodes that have widened with too few reports bake twice, and sign no stage to follow.
-    const followsSmallSample = !rulesOf(context).hasVerdicts && reliesOnLaterStages(context, run)
+    const followsSmallSample = !rulesOf(context).trustsReports && reliesOnLaterStages(context, run)
     const widened = startStage(baking, run.stage + 1, input.nowMs)
     return withStaged(widened, { bakeTimes: followsSmallSample ? 2 : 1 })
   }
@@ -283,12 +283,12 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
     run.phase === 'hold' &&
     run.heldSinceMs === since &&
     run.staged.reservesActive === reservesActive
-  const { holdsExpire } = rulesOf(context)
-  const open = holdsExpire ? { openHeldMs: run.staged.openHeldMs ?? since } : {}
+  const { trustsReports } = rulesOf(context)
+  const open = trustsReports ? {} : { openHeldMs: run.staged.openHeldMs ?? since }
   const onHold: Run = isSame
     ? run
     : withStaged({ ...run, phase: 'hold', heldSinceMs: since }, { ...open, reservesActive })
-  const mayStall = !holdsExpire || isOpenHoldOver(context, onHold)
+  const mayStall = trustsReports || isOpenHoldOver(context, onHold)
   if (awaitsSigners(context)) return onHold
   if (!wakeup.reached(since + stallBakes * planned.bakeMs)) return onHold
   if (hard.length === 0 && (isHeld || awaitsAnalyses(context, run.stage))) return onHold

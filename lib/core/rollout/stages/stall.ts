@@ -63,9 +63,9 @@ export function findStall(context: RolloutContext, run: Run): Wait | null {
     const hasDeadline = missing === null || !checkVotes(context.input, facts.hex, policy).ok
     return !hasDeadline && wakeup.reached(sinceMs + approvalWaitMs) ? missing : null
   }
-  const { progress, reportsCanStall } = rulesOf(context)
-  if (progress === 'by-reports') return intermittentStall(context)
-  if (run.phase === 'hold' && !reportsCanStall) return null
+  const { hasStages, isIntermittent, trustsReports } = rulesOf(context)
+  if (isIntermittent) return intermittentStall(context)
+  if (run.phase === 'hold' && !trustsReports) return null
   const finding = findingWait(context)
   if (finding !== null && run.heldSinceMs !== null)
     return wakeup.reached(run.heldSinceMs + 4 * checkpointMs(context, checkpoint.success))
@@ -74,8 +74,7 @@ export function findStall(context: RolloutContext, run: Run): Wait | null {
   const exposed = membersAtLimit(context, run)
   if (exposed.length > 0 && exposed.every((node) => isResultLost(context, run, node)))
     return exposureWait(context, run)
-  const reason =
-    progress === 'by-node' ? smallPlanStall(context, run) : stagedPlanStall(context, run)
+  const reason = hasStages ? stagedPlanStall(context, run) : smallPlanStall(context, run)
   return reason === null || isRejoining(context, run) ? null : reason
 }
 
@@ -168,7 +167,7 @@ function stagedPlanStall(context: RolloutContext, run: Run): Wait | null {
     const isLate = wakeup.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)
     return isLate ? { kind: 'unfilled', stage: run.stage } : null
   }
-  if (run.heldSinceMs === null || !rulesOf(context).reportsCanStall) return null
+  if (run.heldSinceMs === null || !rulesOf(context).trustsReports) return null
   // Only a plan that requires measurements holds for this long.
   const holdMs = stallBakes * (stageAt(context, run.stage)?.bakeMs ?? 0) + overdueMs(context)
   return wakeup.reached(run.heldSinceMs + holdMs) ? { kind: 'required-measurements' } : null

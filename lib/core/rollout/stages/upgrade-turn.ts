@@ -87,10 +87,10 @@ function smallTurn(context: RolloutContext, run: Run): Place {
   if (run.failedTries > 0 && run.failedMs !== null) {
     const delayMs = Math.min(
       checkpointMs(context, checkpoint.first),
-      context.facts.rollout.rules.retriesSoon ? immediateTimes.retryMs : Infinity
+      context.facts.rollout.rules.isHotfix ? immediateTimes.retryMs : Infinity
     )
     const { rollout, widenedMs } = context.facts
-    const isOverruled = rollout.rules.admitsEveryNode && widenedMs >= run.failedMs
+    const isOverruled = rollout.rules.isImmediate && widenedMs >= run.failedMs
     const isOver = isOverruled || context.wakeup.reached(run.failedMs + delayMs)
     return isOver && run.phase === 'filling' && !awaitsOtherCanary(context, run)
       ? { awaits: null, text: () => 'its turn to retry' }

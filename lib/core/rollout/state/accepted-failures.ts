@@ -35,7 +35,7 @@ export function acceptanceMs({ widenedMs }: ReleaseFacts): number {
 /** Whether a `widen` covers the node's latest report. `widen --all` covers later reports too. */
 export function isWaived(input: MembersInput, facts: ReleaseFacts, node: Reporter): boolean {
   const { pool, trustState, nowMs } = input
-  if (facts.widenTo === 0 || networkRules(pool).reportsCanHalt) return false
+  if (facts.widenTo === 0 || networkRules(pool).trustsReports) return false
   if (isWidenedToAll(trustState, facts.id)) return true
   const atMs = acceptanceMs(facts)
   return nowMs >= atMs && reportedMs(node, trustState.network) < atMs
@@ -53,7 +53,7 @@ export function unacceptedFailures(input: MembersInput, facts: ReleaseFacts): re
 /** The failed attempts that no `widen` has accepted. */
 export function unacceptedAttempts(input: MembersInput, facts: ReleaseFacts): number {
   // A node that has passed its retry keeps reporting, so its failure cannot be dated.
-  const acceptsPasses = !networkRules(input.pool).reportsCanHalt && facts.widenTo > 0
+  const acceptsPasses = !networkRules(input.pool).trustsReports && facts.widenTo > 0
   const isAccepted = (node: Reporter): boolean =>
     isWaived(input, facts, node) || (acceptsPasses && hasSucceeded(node))
   const { everFailed } = countResults(input.pool.reporters(facts.hex))

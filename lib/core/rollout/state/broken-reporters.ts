@@ -24,7 +24,7 @@ export function excludesOlderNodes({ policy }: Pick<Release, 'policy'>): boolean
  * older nodes always do. An immediate rollout keeps that, and so never waits for a healthy node.
  */
 export function marksSupersededNodes({ known: { body }, rules }: Rollout): boolean {
-  return body.supersedes !== null && rules.skipsBakes && !excludesOlderNodes(body)
+  return body.supersedes !== null && rules.isImmediate && !excludesOlderNodes(body)
 }
 
 /** Whether the reporter was broken before it took the release. */

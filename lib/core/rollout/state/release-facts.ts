@@ -109,7 +109,7 @@ export function endsRolloutOf(
   if (compareOrder(later, known.body) <= 0) return false
   const isThis = (id: Bytes | null): boolean => id !== null && equal(id, known.id)
   if (isThis(later.supersedes) || isThis(later.fixes)) return true
-  if (!planRules(later.policy).endsEarlierRollouts) return false
+  if (!planRules(later.policy).isHotfix) return false
   const { completed, halted } = inServiceOf(later)
   if (halted.some(isThis) && resumeNumber(trustState, known.id) === 0) return false
   const all = admittedReleases(trustState, later.channel)
@@ -158,7 +158,7 @@ function findPolicyError({ policy, known, rules }: Rollout): string | null {
   if (isOtaError(error)) return error.message
   const { fixes } = known.body
   const forFixed = policy.plan.stages.some(({ population }) => population === 1)
-  if (rules.hasFixStages && forFixed !== (fixes !== null)) {
+  if (rules.hasStages && forFixed !== (fixes !== null)) {
     return 'policy stages: `fixes` and stages for the nodes on the fixed release require each other'
   }
   return null

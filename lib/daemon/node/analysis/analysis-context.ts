@@ -72,7 +72,7 @@ export function analysisContext(attempt: Attempt, sources: Sources): AnalysisCon
     failsOnOldNodes: failsOnOldNodes(attempt, sources),
     accepted: kinds.flatMap((kind) => signalsOfKind[kind]),
     isAnswered: isAnswered(attempt, sources),
-    isHotfix: rules?.provesFirstNode === true,
+    isHotfix: rules?.isHotfix === true,
     isRollback: known !== null && isRollbackRelease(sources.trustState, known),
     hasReleaseCommand: policy !== undefined && runsReleaseCommand(policy)
   }

@@ -208,8 +208,7 @@ export class AnalysisController {
     const awaits = awaitedEvidence(attempt.analysis, analysisSettings(policy), rate)
     // A hotfix or a rollback does not wait for traffic.
     const isSkipped =
-      !planRules(policy).awaitsAnalysis &&
-      ['requests', 'time', 'warm-up'].includes(awaits?.kind ?? '')
+      planRules(policy).isImmediate && ['requests', 'time', 'warm-up'].includes(awaits?.kind ?? '')
     return { requestsPerHour, awaits: isSkipped ? null : awaits }
   }
 

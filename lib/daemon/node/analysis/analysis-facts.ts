@@ -78,7 +78,7 @@ export function analysisFacts(
   if (check?.kind === 'pending' && analysis.isFirstNode)
     return { ...facts, state: 'measuring', hold: null, isRunningVerifyCommand: true }
   const state = analysis.state === 'regressed' ? 'not-measured' : analysis.state
-  const hold = planRules(policy).awaitsAnalysis ? (findingOf(attempt) ?? facts.hold) : null
+  const hold = planRules(policy).isImmediate ? null : (findingOf(attempt) ?? facts.hold)
   return { ...facts, state, hold }
 }
 

@@ -53,7 +53,7 @@ function isOtherCanary(node: Reporter, { nodeKey }: Sources): boolean {
  */
 export function missedStartMs(release: string, sources: Sources, nowMs: number): number {
   const { pool, trustState } = sources
-  if (!networkRules(pool).trustsSuccesses) return Infinity
+  if (!networkRules(pool).trustsReports) return Infinity
   const firstMs = pool
     .reporters(toHex(fromZ32(release)))
     .filter((node) => isOtherCanary(node, sources))

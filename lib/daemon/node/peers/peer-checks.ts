@@ -151,9 +151,9 @@ export class PeerChecks {
     const policy = this.#admitted(release)?.policy
     const isFirst = this.#enrolments(release).firstOtherMs === undefined
     if (policy === undefined || !isFirst || store.canary.attempt?.release === release) return false
-    const { awaitsEveryMember, awaitsAnalysis } = planRules(policy)
+    const { hasStages, isImmediate } = planRules(policy)
     // Agreement takes two other members.
-    if (!awaitsEveryMember || !awaitsAnalysis || policy.plan.members < 3) return false
+    if (hasStages || isImmediate || policy.plan.members < 3) return false
     const rising = declaredReadings(await this.#declaredBy(running)).flatMap((reading) => {
       const { name, bad, source, progress } = reading
       const movement = store.canary.movements?.get(name)
@@ -200,7 +200,7 @@ export class PeerChecks {
       if ((await this.#declaredBy(name))?.peerTest === undefined) return false
     const selection = (this.#selection = { key, untilMs: null as number | null })
     const policy = this.#admitted(release)?.policy
-    const isUrgent = policy !== undefined && !planRules(policy).awaitsAnalysis
+    const isUrgent = policy !== undefined && planRules(policy).isImmediate
     const subject = { release, previous: running, running, signal: this.#closing.signal }
     const select = async (): Promise<readonly string[]> => {
       const round = await this.#asker.findTesters(subject, { isUrgent })
@@ -266,7 +266,7 @@ export class PeerChecks {
       record: { movements: store.canary.movements ?? noMovements, nowMs: clock.wallMs() },
       isFollower: pool.memberOf(options.pair.key) === null,
       unread: port.unread?.(store.canary.attempt?.release ?? '') ?? [],
-      areTrusted: networkRules(pool).trustsMeasurements
+      areTrusted: networkRules(pool).trustsReports
     }
     return { answers, ...(this.#responder.takeHasTested() && { usage: new Map() }) }
   }
@@ -336,11 +336,7 @@ export class PeerChecks {
   /** No check may undo the signers' return to files that have been in service. */
   #isRollback(release: string): boolean {
     const policy = this.#admitted(release)?.policy
-    return (
-      policy !== undefined &&
-      !planRules(policy).awaitsAnalysis &&
-      !planRules(policy).provesFirstNode
-    )
+    return policy !== undefined && planRules(policy).isImmediate && !planRules(policy).isHotfix
   }
 
   #admitted(release: string | null): Release | undefined {

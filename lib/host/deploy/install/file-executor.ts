@@ -93,7 +93,7 @@ export interface FileExecutorOptions {
 
 export function isRollbackPlan(policy: Policy | undefined): boolean {
   const rules = policy && planRules(policy)
-  return rules?.skipsPreInstallChecks === true && !rules.provesFirstNode
+  return rules?.isImmediate === true && !rules.isHotfix
 }
 
 function oldLauncherError(): OtaError {

@@ -9,7 +9,7 @@ import { planRules } from '../../../core/evidence/modes.ts'
  * shadows. The operator's settings are merged afterwards, so they still apply.
  */
 export function withFastTimers(ota: OtaJson, policy: Policy | undefined): OtaJson {
-  if (policy === undefined || !planRules(policy).shortensTimers) return ota
+  if (policy === undefined || !planRules(policy).isFast) return ota
   const { handover, shadow, network } = ota
   const { trialMs } = policy.time
   const warmMs = Math.min(handover.warmMs, Math.floor((trialMs * 3) / 4))

@@ -299,7 +299,7 @@ function canRollBack(
 
 function comparesAcrossRuns(trustState: TrustState, release: string): boolean {
   const known = findHeldRelease(trustState, fromZ32(release))
-  return known !== null && planRules(known.body.policy).comparesAcrossRuns
+  return known !== null && planRules(known.body.policy).isIntermittent
 }
 
 /** Null for a rollback, which no measurement may undo. */

@@ -38,13 +38,7 @@ test('every rule differs between two modes', (t) => {
 test('under no plan do the reports of an open network halt a rollout or speed it up', (t) => {
   const trusting = plans
     .map((policy) => resolve(policy, true))
-    .filter(
-      (rules) =>
-        rules.reportsCanHalt ||
-        rules.haltsAfterCompletion ||
-        rules.endsBakeEarly ||
-        rules.followsFirstNode
-    )
+    .filter((rules) => rules.trustsReports || rules.haltsAfterCompletion || rules.widensOnPasses)
   t.is(trusting.length, 0)
 })
 
@@ -52,7 +46,7 @@ test('widen --all gives the rules of a plan that was signed as immediate', (t) =
   for (const policy of presets) {
     const signed = planRules({ ...policy, ext: withImmediate(policy.ext) })
     t.alike(planRules(policy, { isWidenedToAll: true }), signed)
-    t.absent(planRules(policy).admitsEveryNode, 'and leaves the signed rules as they are')
+    t.absent(planRules(policy).isImmediate, 'and leaves the signed rules as they are')
   }
 })
 
