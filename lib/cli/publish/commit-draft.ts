@@ -53,7 +53,8 @@ export async function commitDraft(
   }
   const verified = await verifyCommit(context, publisher, commit, count).catch(explainOrphans)
   const isFirst = isZero(draft.statement.network)
-  if (context.dryRun) return { data: { ...counted, dryRun: true }, message: `would publish ${draftName(draft)}` }
+  if (context.dryRun)
+    return { data: { ...counted, dryRun: true }, message: `would publish ${draftName(draft)}` }
   // No countdown for the first trust: it affects no nodes yet.
   if (!context.yes && !isFirst) {
     context.out.note(`committing ${draftName(draft)} in 10 s, Ctrl-C stops it`)

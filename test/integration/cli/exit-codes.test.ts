@@ -119,7 +119,10 @@ async function soleSigner(t: TestContext) {
     team,
     /** Without a terminal or a passphrase. */
     script: (line: string) =>
-      runInProcess(words(line, '--yes --timeout 100ms --home home-a'), { env: {}, passphrase: null }),
+      runInProcess(words(line, '--yes --timeout 100ms --home home-a'), {
+        env: {},
+        passphrase: null
+      }),
     statements: async () => (await requireAuthority(openContext(home, {}))).trustState.held.size
   }
 }

@@ -36,7 +36,8 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
   )
   const { label } = keyInfo
   const data = { key: label, everyMs, network: authority.trustState.network }
-  if (context.dryRun) return { data: { ...data, dryRun: true }, message: `would sign beacons with ${label}` }
+  if (context.dryRun)
+    return { data: { ...data, dryRun: true }, message: `would sign beacons with ${label}` }
   const lock = await tryHomeLock(publisher, `beacon-${label}`)
   if (lock === null) throw new OtaError('LOCKED', `this home already runs a beacon as ${label}`)
   try {

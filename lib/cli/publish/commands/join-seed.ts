@@ -32,7 +32,11 @@ export async function join(context: CommandContext): Promise<CommandResult> {
   if (text === undefined) return await printJoin(context)
   const publisher = createPublisherContext(context)
   const wanted = parseJoin(text)
-  if (context.dryRun) return { data: { join: text }, message: `would follow ${formatJoin(wanted.network).slice(0, 8)}` }
+  if (context.dryRun)
+    return {
+      data: { join: text },
+      message: `would follow ${formatJoin(wanted.network).slice(0, 8)}`
+    }
   await writeJoin(publisher, wanted)
   await savePeerFlags(context, publisher)
   const authority = await openAuthorityFor(publisher, wanted)

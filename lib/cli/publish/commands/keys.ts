@@ -36,7 +36,8 @@ export async function keysNew(context: CommandContext): Promise<CommandResult> {
   if (exists) throw new OtaError('USAGE', `key "${label}" already exists`)
   const memory = keyMemory(context)
   const external = await readExternalKey(context, publisher)
-  if (context.dryRun) return { data: { label, card: path }, message: `would create key "${label}" and write ${path}` }
+  if (context.dryRun)
+    return { data: { label, card: path }, message: `would create key "${label}" and write ${path}` }
   const { feedKey } = await import('../../../net/feed/core-manager.ts')
   const passphrase = await newPassphrase(context, label)
   try {

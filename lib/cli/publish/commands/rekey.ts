@@ -51,7 +51,8 @@ async function rekeyHome(
   for (const path of context.args)
     added.push(await readLiveInvite(publisher, authority.trustState, path))
   const keyInfo = await selectRoleKey(context, publisher, trust, 'enrol')
-  if (context.dryRun) return { data: { dryRun: true }, message: 'would update who can read releases' }
+  if (context.dryRun)
+    return { data: { dryRun: true }, message: 'would update who can read releases' }
   return await withEnrolKey(context, home, keyInfo, (key) =>
     publishKeyRecord(context, home, view, { ...key, added })
   )

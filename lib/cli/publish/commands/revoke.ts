@@ -101,7 +101,8 @@ async function revokeTargets(
   for (const text of revokeWarnings(await readKnownNodes(publisher), trustState, ended))
     out.warnOnStderr(text)
   const data = targets.map(({ invite, slots }) => ({ invite, slots: [...slots] }))
-  if (context.dryRun) return { data: { revoked: data, dryRun: true }, message: `would revoke ${names}` }
+  if (context.dryRun)
+    return { data: { revoked: data, dryRun: true }, message: `would revoke ${names}` }
   const name = escapeText(trust.name)
   await confirmSigning(context, `revoke ${names} of ${name} and end the membership of those nodes?`)
   const signed: { draft: Draft; entry: Entry }[] = []
