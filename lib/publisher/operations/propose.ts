@@ -25,8 +25,6 @@ import {
 import { refuseOtherApp } from '../guards/app-name.ts'
 import { refuseForeignBinary } from '../guards/foreign-binary.ts'
 import { signedNumbers } from '../keys/signing-journal.ts'
-import { roleMembers } from '../../core/trust/state/quorum.ts'
-import { olderPublishersWarning } from '../pack/older-publishers.ts'
 import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack/pack.ts'
 import { checkParamsOnly, changesOnlyParams } from '../review/params-review.ts'
 import { planOverrides } from '../review/plan-review.ts'
@@ -119,7 +117,6 @@ export async function draftRelease(
     )
   }
   await warnOfChangedKind(operation, publisher, trustState, { release, packs: request.packs })
-  await warnOfOlderPublishers(operation, publisher, trustState, { release, packs: request.packs })
   const { policy } = release
   if (request.plan !== 'fast') warnShortBakes(operation, policy)
   // A plan file may set its own fleet size.
@@ -275,25 +272,6 @@ async function warnOfChangedKind(
   } else if (before.activate !== undefined && pack.otaJson.activate === undefined) {
     out.warn('ota.json has no "activate": nodes will no longer reload the service, nor stop it')
   }
-}
-
-async function warnOfOlderPublishers(
-  { out }: Operation,
-  publisher: PublisherContext,
-  trustState: TrustState,
-  { release, packs }: Pick<Proposal, 'packs'> & { readonly release: Release }
-): Promise<void> {
-  const { trust, releases } = trustState
-  // A sole signer's new network has no other publisher yet.
-  if (releases.length === 0 && trust && roleMembers(trust.body, 'release').length === 1) return
-  const last = await previousRelease(publisher, trustState, release)
-  const warnings = new Set<string | null>()
-  for (const { file, otaJson } of packs) {
-    const artifact = matchingArtifact(last, file.artifact)
-    const before = artifact && (await cachedOtaJson(publisher, artifact.treeDigest))
-    warnings.add(olderPublishersWarning(otaJson, before))
-  }
-  for (const text of warnings) if (text !== null) out.warn(text)
 }
 
 /** Parses `--floor`: `self`, or the id of the oldest release that nodes may run. */

@@ -33,10 +33,7 @@ import {
   asHotfix,
   withoutStages
 } from '../../core/rollout/plan/immediate-plan.ts'
-import {
-  acceptedFindingsSince,
-  acceptedNamesOf
-} from '../../core/records/authority/accepted-findings.ts'
+import { acceptedNamesOf } from '../../core/records/authority/accepted-findings.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 
 export interface PlanReview {
@@ -110,8 +107,7 @@ export function planOverrides(policy: Policy, otaJsons: readonly OtaJson[]): rea
   const overrides = new Set(otaJsons.flatMap((otaJson) => overridesOf(policy, otaJson) ?? []))
   const accepted = escapeText(acceptedNamesOf(policy.ext).join(', '))
   if (accepted === '') return [...overrides]
-  const older = `nodes before Upswell ${acceptedFindingsSince} still act on them`
-  return [...overrides, `this release accepts findings of ${accepted}; ${older}`]
+  return [...overrides, `this release accepts findings of ${accepted}`]
 }
 
 function overridesOf(policy: Policy, otaJson: OtaJson): string | null {

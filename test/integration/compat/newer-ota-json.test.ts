@@ -37,16 +37,6 @@ async function asNewerVersion<T>(work: () => Promise<T>): Promise<T> {
   return await work().finally(() => (Field.prototype.object = original))
 }
 
-test('the release that first uses a newer key warns of older publishers', async (t) => {
-  const { release } = await setup(t)
-  const verify = { run: ['true'] }
-  t.ok(/^exit 0(?!.*older publishers)/s.test(await release('1', { health: { timeout: 2 } })))
-  t.ok(/older publishers .* verify: .* 0\.22\.0/.test(await release('2', { verify })))
-  const third = await release('3', { verify, handover: { class: 'exclusive', maxUnavailable: 1 } })
-  t.absent(third.includes('older publishers'))
-  t.ok(third.includes('keep every other node from upgrading'), third)
-})
-
 test('an unknown key stops neither a release nor a rollback, from it or to it', async (t) => {
   const { home, run, release } = await setup(t)
   const succeeds = (output: string): void => t.ok(output.startsWith('exit 0'), output)

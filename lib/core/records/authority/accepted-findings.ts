@@ -14,9 +14,6 @@ export const findingKinds = [
 ] as const
 export type FindingKind = (typeof findingKinds)[number]
 
-/** Older nodes ignore the extension, and judge the release as usual. */
-export const acceptedFindingsSince = '0.30.0'
-
 const codec = list(32, text(32))
 
 /** Includes kinds that only a later version knows, which a signer must see too. */
