@@ -2,6 +2,7 @@
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import type { HardStep } from '../../support/histories/hardships.ts'
 import { analysisMutants } from './analysis-mutants.ts'
+import { dataMutants } from './data-mutants.ts'
 import { estimateMutants } from './estimate-mutants.ts'
 import { formatMutants } from './format-mutants.ts'
 import { groundMutants } from './ground-mutants.ts'
@@ -38,6 +39,7 @@ const state = 'core/rollout/state'
 
 export const mutants: Readonly<Record<string, Mutant>> = {
   ...analysisMutants,
+  ...dataMutants,
   ...estimateMutants,
   ...groundMutants,
   ...networkMutants,

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path'
 import test from 'brittle'
 import { packTree } from '../../../lib/core/artifact/pack.ts'
+import { expandedOtaJson } from '../../../lib/core/artifact/plain-ota-json.ts'
 import { verifyTree } from '../../../lib/core/artifact/verify.ts'
 import { fromText, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../lib/core/base/errors.ts'
@@ -68,7 +69,11 @@ interface Signed {
 }
 
 /** A release with its source: a repository, the bundle of its tag, and the tree it gives. */
-async function createSignedSource(folder: string, files: Files = sourceFiles): Promise<Signed> {
+async function createSignedSource(
+  folder: string,
+  files: Files = sourceFiles,
+  published = files['ota.json'] ?? ''
+): Promise<Signed> {
   const repository = join(folder, 'repository')
   createRepository(repository, files)
   const bundle = await bundled(folder, { tag: 'git', repository, name: 'v1' })
@@ -84,7 +89,7 @@ async function createSignedSource(folder: string, files: Files = sourceFiles): P
   const released = join(folder, 'released')
   writeSourceFiles(released, {
     'main.js': `${vendored}// ${seconds}/build${seconds * 1_000}test\n`,
-    'ota.json': files['ota.json'] ?? ''
+    'ota.json': published
   })
   const pack = await packTree(disk, released, platform)
   const { treeDigest, entries, bytes, core } = pack
@@ -387,3 +392,25 @@ test('S53 packing rejects dependency drift', slow, async (t) => {
     t.is((await context.run('a', 'pack', ...args, '--json')).exit, 2, args.join(' '))
   }
 })
+
+test(
+  'a node builds the short form as this version and as 0.33.0 have signed it',
+  slow,
+  async (t) => {
+    const short = JSON.stringify({
+      name: 'app',
+      start: ['node', 'main.js', '{state}'],
+      health: '/'
+    })
+    for (const isUnmarked of [false, true]) {
+      const folder = await t.tmp()
+      const published = String(expandedOtaJson(fromText(short), { isUnmarked }))
+      const signed = await createSignedSource(
+        folder,
+        { ...sourceFiles, 'ota.json': short },
+        published
+      )
+      t.is(await outcome(folder, signed), 'built')
+    }
+  }
+)

@@ -82,6 +82,18 @@ test('a short ota.json packs like its full form, also through the API', slow, as
   t.is((await team.must('a', 'release', 'oci', '--alone'))['published'], false, 'it is unchanged')
 })
 
+test('the short form hands over exclusively if the image declares a volume', slow, async (t) => {
+  const team = await workspace(t, { name: 'web', image: {}, health: '/' })
+  writeFolder('oci', layoutOf({ ...image, config: { Cmd: ['/app'], Volumes: { '/data': {} } } }))
+  await team.must('a', 'init', '--name', 'web', ...loopback)
+  const { treeDigest } = await pack(team, 'oci')
+  const { stdout } = await team.run('a', 'release', 'oci', '--alone', '--dry-run')
+  t.ok(/handover +the old version stops .* because the image has volumes/.test(stdout), stdout)
+  const full = String(Buffer.from(plainOtaJson(fs.readFileSync('ota.json'))))
+  fs.writeFileSync('ota.json', full.replaceAll('overlap', 'exclusive'))
+  t.is((await pack(team, 'oci'))['treeDigest'], String(treeDigest), 'older nodes do so too')
+})
+
 test('every form of an image has one digest', slow, async (t) => {
   const team = await workspace(t)
   const legacy = legacyArchive(image, 'acme/web:1.0')
