@@ -4,10 +4,10 @@ import { EXIT, type Code } from '../../core/base/error-codes.ts'
 import { errorStack, errorMessage, OtaError, isOtaError } from '../../core/base/errors.ts'
 import { COMMON_FLAGS, splitAtTerminator, type FlagTable } from './flag-spec.ts'
 import { parseFlags, type Flags } from './flags.ts'
-import { commandPage, dailyPage, overviewPage, wrapHelp, type CommandHelp } from './help.ts'
+import type { CommandHelp } from './help.ts'
 import { createHintCompleter } from './command-hints.ts'
 import { Output, type OutputStream, type OutputValue } from './output.ts'
-import { askSecret, askConfirmation, type InputStream } from './prompt.ts'
+import type { InputStream } from './prompt.ts'
 import { passphraseExample } from '../../core/base/shell.ts'
 import { suggest } from '../../core/base/suggest.ts'
 import { commandsForOthers } from '../../core/base/delegating-error.ts'
@@ -114,12 +114,13 @@ export async function runProgram(program: Program, terminal: Terminal): Promise<
   try {
     const invocation = parseInvocation(program, terminal.argv)
     if (invocation.tag === 'help') {
-      const text = `${wrapHelp(invocation.text, MAX_COLUMNS)}\n`
-      out.result('usage', { text }, wrapForStream(terminal.stdout, invocation.text))
+      const page = await helpText(program, invocation.words)
+      const text = `${await wrapPage(page, MAX_COLUMNS)}\n`
+      out.result('usage', { text }, await wrapPage(page, terminal.stdout.columns))
       return finish(out, {})
     }
     if (invocation.tag === 'none') {
-      out.note(`${wrapForStream(terminal.stderr, program.summary ?? program.overview)}\n`)
+      out.note(`${await wrapPage(program.summary ?? program.overview, terminal.stderr.columns)}\n`)
       throw new OtaError('USAGE', 'no command given')
     }
     if (invocation.tag === 'version') {
@@ -141,7 +142,7 @@ export async function runProgram(program: Program, terminal: Terminal): Promise<
 
 type Invocation =
   | { readonly tag: 'none' }
-  | { readonly tag: 'help'; readonly text: string }
+  | { readonly tag: 'help'; readonly words: readonly string[] }
   | { readonly tag: 'version' }
   | { readonly tag: 'run'; readonly command: Command; readonly words: readonly string[] }
 
@@ -150,8 +151,8 @@ function parseInvocation(program: Program, argv: readonly string[]): Invocation 
   const { flags } = parseFlags(before, program.flags ?? {}, `see: ${program.name} help`)
   const [first] = words
   if (flags.has('version')) return { tag: 'version' }
-  if (first === 'help') return { tag: 'help', text: helpText(program, words.slice(1)) }
-  if (flags.has('help') || wantsHelp(words)) return { tag: 'help', text: helpText(program, words) }
+  if (first === 'help') return { tag: 'help', words: words.slice(1) }
+  if (flags.has('help') || wantsHelp(words)) return { tag: 'help', words }
   if (first === undefined) return { tag: 'none' }
   const found = findCommand(program, words)
   return { tag: 'run', command: found.command, words: [...before, ...found.words] }
@@ -209,7 +210,8 @@ function unknownCommand(program: Program, words: readonly string[]): OtaError {
 }
 
 /** Returns the help for a command, a command group or the whole program. */
-function helpText(program: Program, words: readonly string[]): string {
+async function helpText(program: Program, words: readonly string[]): Promise<string> {
+  const { commandPage, dailyPage, overviewPage } = await import('./help.ts')
   const end = words.findIndex((word) => word.startsWith('-'))
   const topic = end < 0 ? words : words.slice(0, end)
   if (topic.length === 0) {
@@ -280,6 +282,7 @@ function createPrompts(
   const { signal } = terminal
   return {
     confirm: async (question, patienceMs) => {
+      const { askConfirmation } = await import('./prompt.ts')
       out.clear()
       return (
         yes || askConfirmation(terminal.stdin, terminal.stderr, question, { signal, patienceMs })
@@ -291,6 +294,7 @@ function createPrompts(
           hint: `pass it on a file descriptor with --${flag} N, for example: ${passphraseExample}`
         })
       }
+      const { askSecret } = await import('./prompt.ts')
       out.clear()
       return askSecret(terminal.stdin, terminal.stderr, question, { signal, patienceMs })
     }
@@ -312,8 +316,9 @@ function createOutput(program: Program, terminal: Terminal): Output {
   })
 }
 
-function wrapForStream({ columns }: OutputStream, text: string): string {
-  return wrapHelp(text, Math.min(columns ?? DEFAULT_COLUMNS, MAX_COLUMNS))
+async function wrapPage(text: string, columns = DEFAULT_COLUMNS): Promise<string> {
+  const { wrapHelp } = await import('./help.ts')
+  return wrapHelp(text, Math.min(columns, MAX_COLUMNS))
 }
 
 function finish(out: Output, outcome: CommandResult): number {

@@ -1,4 +1,4 @@
-/** Parsers for durations, percentages and version requirements. */
+/** Parsers for durations, percentages, version requirements and network destinations. */
 import { DAY, HOUR, MINUTE, PPM, SECOND } from './units.ts'
 
 const unitMs: Readonly<Record<string, number>> = { ms: 1, s: SECOND, m: MINUTE, h: HOUR, d: DAY }
@@ -38,4 +38,12 @@ export function isAtLeast(version: string, minimum: string): boolean {
 function versionParts(text: string): readonly number[] | null {
   const match = /^(?:>=\s*)?(\d+)(?:\.(\d+))?(?:\.(\d+))?$/.exec(text.trim())
   return match === null ? null : [1, 2, 3].map((index) => Number(match[index] ?? 0))
+}
+
+export const destinationPattern =
+  /^(?:udp:dht|(?:tcp|udp):(?:[^:\s[\]]+|\[[0-9a-fA-F:.]+\](?:\/\d+)?):(?:\*|\d{1,5}))$/
+
+/** Whether `text` is a valid entry for `network.expect`. */
+export function isDestination(text: string): boolean {
+  return destinationPattern.test(text)
 }

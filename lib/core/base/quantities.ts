@@ -1,6 +1,6 @@
 /**
- * Parses and formats durations, sizes, percentages and counts. The parsers throw `USAGE`, with
- * `label` naming the flag or key.
+ * Parses and formats durations, sizes, percentages, counts and times. A parser with a `label` throws
+ * `USAGE`, and the label names the flag or key.
  */
 import { OtaError } from './errors.ts'
 import { durationMs, sharePpm } from './parse.ts'
@@ -98,4 +98,29 @@ export function formatTimeSpan(ms: number): string {
   if (ms < HOUR) return `${Math.floor(ms / MINUTE)} min`
   if (ms < DAY) return `${Math.floor(ms / HOUR)} h ${Math.floor((ms % HOUR) / MINUTE)} min`
   return `${Math.floor(ms / DAY)} d ${Math.floor((ms % DAY) / HOUR)} h`
+}
+
+/** In the bit order of `Window.days`. */
+export const dayNames = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']
+
+/** Parses `sat,sun`, `mon-fri` or `daily` to a bit mask (bit 0 is Monday). Null if invalid. */
+export function parseWeekdays(text: string): number | null {
+  if (text.trim() === 'daily') return 0b111_1111
+  let days = 0
+  for (const part of text.toLowerCase().split(',')) {
+    const [from = '', to = from, ...rest] = part.trim().split('-')
+    const [first, last] = [dayNames.indexOf(from), dayNames.indexOf(to)]
+    if (first < 0 || last < 0 || rest.length > 0) return null
+    for (let day = first; ; day = (day + 1) % 7) {
+      days |= 1 << day
+      if (day === last) break
+    }
+  }
+  return days
+}
+
+/** Parses a time such as `02:00` to minutes since midnight. Null if invalid. */
+export function parseTimeOfDay(text: string): number | null {
+  const [, hours, minutes] = /^([01]\d|2[0-3]):([0-5]\d)$/.exec(text) ?? []
+  return hours === undefined ? null : Number(hours) * 60 + Number(minutes)
 }

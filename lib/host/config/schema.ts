@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { processNamePattern } from '../../core/records/ota-json/process-names.ts'
 import { HOUR, MIB } from '../../core/base/units.ts'
-import { isDestination } from '../../core/records/ota-json/destination.ts'
+import { isDestination } from '../../core/base/parse.ts'
 import { capabilityNames } from '../sandbox/privileges/capabilities.ts'
 import {
   duration,

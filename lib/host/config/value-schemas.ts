@@ -7,10 +7,15 @@ import type { Window } from '../../core/records/authority/policy.ts'
 import { parseMirrorLocation } from '../../core/records/mirror-location.ts'
 import { isReservedEnv } from '../../core/records/ota-json/commands.ts'
 import { headerProblem } from '../../core/records/ota-json/probe-headers.ts'
-import { dayNames, parseWeekdays, parseTimeOfDay } from '../../core/rollout/plan/read-windows.ts'
+import {
+  dayNames,
+  parseDuration,
+  parseSize,
+  parseTimeOfDay,
+  parseWeekdays
+} from '../../core/base/quantities.ts'
 import { parseJoin } from '../../core/trust/join-string.ts'
 import { tryDecodeZ32 } from '../../core/trust/z32.ts'
-import { parseDuration, parseSize } from '../../core/base/quantities.ts'
 import { zoneOffset } from './time-zone.ts'
 import type { Probe } from '../../core/records/ota-json/probes.ts'
 

@@ -1,5 +1,4 @@
 import { OtaError } from '../../../core/base/errors.ts'
-import { parseDateTime } from '../../../host/system/date-time.ts'
 import { option, toggle, type FlagTable } from '../../shared/flag-spec.ts'
 import type { Command, CommandContext, CommandResult } from '../../shared/program.ts'
 
@@ -100,8 +99,8 @@ app keeps running, and an upgrade already on trial finishes normally.`,
       until: option('TIME', 'a duration such as 6h, or a date and time'),
       reason: option('TEXT', 'shown by "status" and "why"')
     },
-    args: ({ flags }) => ({
-      ...optionalArg('until', untilMs(flags.text('until'))),
+    args: async ({ flags }) => ({
+      ...optionalArg('until', await untilMs(flags.text('until'))),
       ...optionalArg('reason', flags.text('reason'))
     })
   }),
@@ -229,6 +228,8 @@ start within a second; hold this node first to prevent that.`,
   ...inspectCommands
 ]
 
+type DaemonArgs = Readonly<Record<string, string>>
+
 interface DaemonCommandSpec {
   readonly description: string
   /** Names of the required positional arguments. */
@@ -242,7 +243,7 @@ interface DaemonCommandSpec {
   /** If set, the command requires `--force`; the text explains the consequence. */
   readonly force?: string
   /** Builds the arguments sent to the daemon. Defaults to the positionals, keyed by `names`. */
-  readonly args?: (context: CommandContext) => Readonly<Record<string, string>>
+  readonly args?: (context: CommandContext) => DaemonArgs | Promise<DaemonArgs>
 }
 
 function daemonCommand(name: string, spec: DaemonCommandSpec): Command {
@@ -273,7 +274,7 @@ async function runDaemonCommand(
   const positionals = Object.fromEntries(
     names.map((key, index) => [key, context.args[index] ?? ''])
   )
-  const args = spec.args?.(context) ?? positionals
+  const args = (await spec.args?.(context)) ?? positionals
   if (force !== undefined && !context.flags.has('force')) {
     throw new OtaError('USAGE', `${name} needs --force: ${force}`, {
       hint: `see first: ota-node ${name.startsWith('quarantine') ? 'quarantine ls' : 'status'}`
@@ -288,6 +289,7 @@ function optionalArg(name: string, value: string | null): Readonly<Record<string
 }
 
 /** Converts `--until` to the Unix milliseconds that the daemon expects. */
-function untilMs(text: string | null): string | null {
+async function untilMs(text: string | null): Promise<string | null> {
+  const { parseDateTime } = await import('../../../host/system/date-time.ts')
   return text === null ? null : String(parseDateTime(text, '--until', Date.now()))
 }

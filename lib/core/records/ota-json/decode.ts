@@ -29,7 +29,7 @@ import {
 } from './state-sections.ts'
 import type { OtaJson, Responsibility, AssetFolder, Listen } from './types.ts'
 import { checkDataFields, readValidate, withDataDefaults } from './data-release.ts'
-import { destinationPattern } from './destination.ts'
+import { destinationPattern } from '../../base/parse.ts'
 
 const versionPattern = /^[0-9]+(\.[0-9]+){0,2}$/
 const installerKeys = ['installer', publishedInstallerKey] as const

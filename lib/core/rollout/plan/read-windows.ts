@@ -1,4 +1,5 @@
 /** Parses weekly maintenance windows. */
+import { parseTimeOfDay, parseWeekdays } from '../../base/quantities.ts'
 import { DAY, MINUTE } from '../../base/units.ts'
 import type { Window } from '../../records/authority/policy.ts'
 import {
@@ -10,32 +11,8 @@ import {
   listOf
 } from './field-readers.ts'
 
-/** In the bit order of `Window.days`. */
-export const dayNames = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']
 /** The limit of the signed policy format. */
 const windowsMax = 8
-
-/** Parses `sat,sun`, `mon-fri` or `daily` to a bit mask (bit 0 is Monday). Null if invalid. */
-export function parseWeekdays(text: string): number | null {
-  if (text.trim() === 'daily') return 0b111_1111
-  let days = 0
-  for (const part of text.toLowerCase().split(',')) {
-    const [from = '', to = from, ...rest] = part.trim().split('-')
-    const [first, last] = [dayNames.indexOf(from), dayNames.indexOf(to)]
-    if (first < 0 || last < 0 || rest.length > 0) return null
-    for (let day = first; ; day = (day + 1) % 7) {
-      days |= 1 << day
-      if (day === last) break
-    }
-  }
-  return days
-}
-
-/** Parses a time such as `02:00` to minutes since midnight. Null if invalid. */
-export function parseTimeOfDay(text: string): number | null {
-  const [, hours, minutes] = /^([01]\d|2[0-3]):([0-5]\d)$/.exec(text) ?? []
-  return hours === undefined ? null : Number(hours) * 60 + Number(minutes)
-}
 
 /** Reads `[{ days, start, length, tz }]`. Nodes upgrade only within these windows. */
 export const readWindows = listOf(windowsMax, readWindow)
