@@ -103,7 +103,12 @@ async function rollBack(
 }
 
 test('a rollback that breaks a working server goes no further', slow, async (t) => {
-  for (const fleet of [{}, { servers: 6 }, { rollout: 'open' }] as const) {
+  for (const fleet of [
+    {},
+    { servers: 6 },
+    { rollout: 'open' },
+    { servers: 8, rollout: 'staged' }
+  ] as const) {
     const { world, pass, running } = await rollBack({ ...fleet, migration: 'breaks-old' })
     await pass(10 * MINUTE)
     t.is(running(), 1, JSON.stringify(fleet))

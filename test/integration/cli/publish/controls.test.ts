@@ -156,7 +156,7 @@ test('a rollback takes no stages, unless asked to or its files never served', as
   }
   for (const nodes of ['3', '100']) {
     const text = await review('--to', '1.0.0', '--nodes', nodes)
-    t.ok(text.includes(`${nodes} nodes, half at a time`), text)
+    t.ok(text.includes(`${nodes} nodes, one first and then half at a time`), text)
   }
   t.ok((await review('--to', '1.0.0', '--nodes', '3', '--plan', 'urgent')).includes('one first'))
   const unproven = await review('--to', '2.0.0', '--nodes', '3')
