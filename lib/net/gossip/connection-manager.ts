@@ -34,8 +34,8 @@ import { keepsExisting } from './admission/second-connection.ts'
 import type { GossipContext } from './context.ts'
 import {
   acceptedKey,
-  isInsider,
   isSigner,
+  keepsAccess,
   offersProof,
   readCertificate,
   recheckMembership,
@@ -305,7 +305,7 @@ export class ConnectionManager {
     for (const [stream, { peer }] of this.#links) if (peer !== null) this.#admitProven(stream, peer)
     if (authority.access() === 'any') return
     for (const [stream, peer] of this.#replicating) {
-      if (isInsider(this.#context, peer)) continue
+      if (keepsAccess(this.#context, peer, this.#options.credentials)) continue
       // A peer that was let in before the first trust arrived may never have had access.
       const isInformed = previous !== '' && peer.ready && sendGrounds(this.#context, peer)
       if (isInformed) this.expelledWithTrust += 1

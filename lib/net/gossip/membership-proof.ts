@@ -80,8 +80,17 @@ export function isSigner({ authority }: GossipContext, peer: Peer): boolean {
 }
 
 /** Whether a members-only network admits the peer. */
-export function isInsider(context: GossipContext, peer: Peer): boolean {
+function isInsider(context: GossipContext, peer: Peer): boolean {
   return peer.member !== null || isSigner(context, peer)
+}
+
+/**
+ * Whether a connection outlasts a members-only trust. A newcomer that can prove nothing holds no
+ * secret, and has only this connection to get a newer trust that admits anyone.
+ */
+export function keepsAccess(context: GossipContext, peer: Peer, own: Credentials): boolean {
+  const isAhead = (peer.heads?.trustVersion ?? 0) > context.authority.heads().trustVersion
+  return isInsider(context, peer) || (isAhead && !offersProof(context, own))
 }
 
 /** Whether the peer is a proven member or signer of a private network. */

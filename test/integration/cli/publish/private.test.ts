@@ -284,9 +284,11 @@ test('an external signer decrypts with a key derived from its signature', slow, 
   t.is(team.person('a').typed.length, typed, 'no passphrase is needed')
 })
 
-test('a seeder without a key carries a release, and stores no plaintext', slow, async (t) => {
+test('with --access any, a seeder carries a release and stores no plaintext', slow, async (t) => {
   const team = await PrivateTeam.create(t)
-  const network = await team.initSolo()
+  const kind = ['--solo', '--private', '--access', 'any', ...loopback]
+  const network = String((await team.must('a', 'init', '--name', 'demo', ...kind))['join'])
+  await team.must('a', 'invite', '--slots', '8', '-o', 'file:first.invite')
   const first = await team.release('1')
   const flags = { network, swarm: { host: '127.0.0.1', bootstrap: 'none' } }
   const { config } = await readConfig({

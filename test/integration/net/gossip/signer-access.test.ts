@@ -99,3 +99,14 @@ test('a node that was revoked while offline learns of that, and of nothing else'
   t.absent(isLinked(node, revoked))
   t.is(revoked.authority.trustState.eras.length, 0)
 })
+
+test('a newcomer without an invite follows a network that was members-only at first', async (t) => {
+  const trust = { ...network.trust, version: 2, access: 'any' } as const
+  const opened = seal(network.id, { tag: 'trust', trust }, [network.signer])
+  const knows = [network.first, opened, network.era]
+  const node = await makeNode(t, network, { ...member(0), knows })
+  const newcomer = await makeNode(t, network, via(node))
+  await waitFor('every statement', () => sameTrustState(node, newcomer))
+  t.ok(isLinked(newcomer, node))
+  t.absent(newcomer.events.some(({ event }) => event === 'gossip-cut'))
+})
