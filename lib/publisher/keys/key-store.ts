@@ -13,12 +13,6 @@ import {
 } from '../../core/trust/secretbox.ts'
 import type { PublisherContext } from '../context.ts'
 import { createCard } from './card.ts'
-import {
-  ensureDelegate,
-  readDelegate,
-  readDelegateFiles,
-  writeDelegateFiles
-} from './delegate-key.ts'
 import type { Delegate } from '../../core/trust/delegation.ts'
 import {
   checkLabel,
@@ -115,8 +109,10 @@ export async function createKey(
     await publisher.disk.create(feedPath(publisher, label), line, 0o600)
     await publisher.disk.create(keyPath(publisher, label), toLine(file), 0o600)
     // An external signer may need a touch for each signature, so its delegate waits until it is used.
-    if (external === null)
+    if (external === null) {
+      const { ensureDelegate } = await import('./delegate-key.ts')
       wipe((await ensureDelegate(publisher, { label, key, sign: source.sign })).pair.secret)
+    }
     return { info, card }
   } finally {
     for (const bytes of secrets) wipe(bytes)
@@ -228,6 +224,7 @@ export async function exportKey(
 ): Promise<Bytes> {
   const file = await readKeyFile(publisher, label)
   if (!withDelegate) return file.bytes
+  const { readDelegateFiles } = await import('./delegate-key.ts')
   return encodeKeyExport({ key: file.bytes, ...(await readDelegateFiles(publisher, file)) })
 }
 
@@ -242,6 +239,7 @@ export async function importKey(
   await checkLabelFree(publisher, file.label)
   await publisher.disk.makeFolder(publisher.paths.keys, 0o700)
   await publisher.disk.create(keyPath(publisher, file.label), toLine(file.bytes), 0o600)
+  const { writeDelegateFiles } = await import('./delegate-key.ts')
   await writeDelegateFiles(publisher, file, delegateFiles)
   return toKeyInfo(file)
 }
@@ -249,6 +247,7 @@ export async function importKey(
 /** The delegates of the local keys. The caller must wipe them. */
 export async function listDelegates(publisher: PublisherContext): Promise<readonly Delegate[]> {
   const keys = await listKeys(publisher)
+  const { readDelegate } = await import('./delegate-key.ts')
   const delegates = await Promise.all(keys.map((key) => readDelegate(publisher, key)))
   return delegates.filter((delegate) => delegate !== null)
 }

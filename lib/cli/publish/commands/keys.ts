@@ -18,8 +18,6 @@ import { createPublisherContext, writeLine, wroteMessage, readUserFile } from '.
 import { externalSignerFor, readPublicKey, keyMemory, newPassphrase } from '../open-key.ts'
 import { createCard } from '../../../publisher/keys/card.ts'
 import { externalReaderKey } from '../../../publisher/keys/reader-key.ts'
-import { ensureDelegate } from '../../../publisher/keys/delegate-key.ts'
-import { openAuthority } from '../../../publisher/trust-store.ts'
 import { wipe } from '../../../core/trust/secretbox.ts'
 import { openRoleKey } from '../signing-helpers.ts'
 
@@ -100,6 +98,7 @@ export async function keysCard(context: CommandContext): Promise<CommandResult> 
   const key = await openRoleKey(context, publisher, info)
   try {
     const reader = await externalReaderKey(key)
+    const { ensureDelegate } = await import('../../../publisher/keys/delegate-key.ts')
     wipe((await ensureDelegate(publisher, key)).pair.secret)
     await writeLine(context, publisher, { path, bytes: await createCard(key, key.sign, reader) })
   } finally {
@@ -114,6 +113,7 @@ export async function keysExport(context: CommandContext): Promise<CommandResult
   const publisher = createPublisherContext(context)
   const label = context.flags.required('label')
   const path = context.flags.text('output') ?? `${label}.key`
+  const { openAuthority } = await import('../../../publisher/trust-store.ts')
   const home = await openAuthority(publisher)
   const withDelegate = home?.trustState.trust?.body.access !== 'any'
   const bytes = toLine(await exportKey(publisher, label, { withDelegate }))
