@@ -213,7 +213,7 @@ const errorShare = ({ errors, requests }: Rates): string =>
 const latency = ({ p95Ms }: Rates): string =>
   p95Ms === null ? 'unknown' : `${Number(p95Ms.toPrecision(3))} ms`
 
-export function describeRates(rates: Comparison): string {
+function describeRates(rates: Comparison): string {
   const errors = `errors ${errorShare(rates.old)} → ${errorShare(rates.new)}`
   return `${errors}, p95 ${latency(rates.old)} → ${latency(rates.new)}`
 }
