@@ -86,7 +86,7 @@ exec postgres -c 'listen_addresses=*'
   fs.cpSync(postgresPackages(), layout, { recursive: true })
   addLayer(layout, (root) => {
     writeFiles(root, { ...accounts('postgres', 999), 'usr/local/bin/start': start, ...files })
-    for (const path of [data, 'run/postgresql']) {
+    for (const path of [data, 'var/run/postgresql']) {
       fs.mkdirSync(join(root, path), { recursive: true })
       fs.chownSync(join(root, path), 999, 999)
     }
