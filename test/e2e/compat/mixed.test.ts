@@ -59,11 +59,13 @@ test(
     const manifest = JSON.parse(w.read('site-files/ota.json')) as object
     const requires = { daemon: '0.33' }
     writeFileSync(w.path('site-files/ota.json'), JSON.stringify({ ...manifest, requires }))
-    const lines = await w.publish(
-      current,
-      `release @site-files --plan fast --seeds 1 ${peers} +key`
-    )
-    t.is(JSON.stringify(lines).match(/older than 0\.33\.0 on 1 node: legacy/g)?.length, 1)
+    await w.until('the review names the node', async () => {
+      const lines = await w.publish(current, `release @site-files --dry-run ${peers}`)
+      return JSON.stringify(lines).includes('older than 0.33.0 on 1 node: legacy')
+    })
+    await w.publish(current, 'release @site-files --plan fast --alone +key')
+    await w.publish(current, 'export -o @2.bundle')
+    await w.node(old, 'import @2.bundle')
     await w.until('it asks for an upgrade', async () =>
       JSON.stringify(await w.control('node', '/why')).includes('requires daemon')
     )
