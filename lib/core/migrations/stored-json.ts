@@ -29,12 +29,12 @@ export function migrateFailures(text: string): string {
   })
 }
 
-/* oxlint-disable messages/no-matching -- These are the words of released versions. */
 function failureKindOf(message: string): string | null {
+  // oxlint-disable-next-line messages/no-matching -- These are the words of released versions.
   if (message.startsWith('not healthy within')) return 'start-timeout'
+  // oxlint-disable-next-line messages/no-matching -- These are the words of released versions.
   return message.endsWith('update the package and restart ota-node') ? 'old-launcher' : null
 }
-/* oxlint-enable messages/no-matching */
 
 /**
  * Before 0.30.0, an analysis had one check of output, which also covered the lines that only mention
