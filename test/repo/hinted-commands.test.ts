@@ -40,7 +40,7 @@ const takesPaths =
 
 test('paths in hinted commands are quoted', (t) => {
   const unquoted =
-    /\$\{(?:escapeText\()?(?!shell(?:Quote|Join)\()[^}]*(?:[pP]ath|[hH]ome|[fF]older|closed|\.at\b)/
+    /\$\{(?!(?:escapeText\()?shell(?:Quote|Join)\()[^}]*(?:[pP]ath|[hH]ome|[fF]older|closed|\.at\b)/
   const scripts = /daemon\/systemd|host\/(?:sandbox\/jail|launcher)/
   const commands = sourceFiles(`${repoRoot}/lib`)
     .filter((path) => !scripts.test(path))

@@ -34,8 +34,8 @@ export const syncFlags = { alone: toggle('do not sync with peers first'), ...net
 export const signerFlags = section('Signing', {
   'passphrase-fd': option(
     'N',
-    `read the passphrase from a descriptor, as in --passphrase-fd 3 3<FILE, or under npx
-    --passphrase-fd 0 <FILE; for several keys, one line each in prompt order`
+    `read the passphrase from a descriptor, as in --passphrase-fd 0 <FILE; for several keys, one
+    line each in prompt order`
   ),
   'sign-with': option(
     'CMD|ssh-agent',

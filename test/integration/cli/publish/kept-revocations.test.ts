@@ -148,6 +148,7 @@ test('a trust that is already signed can end the revocations that it lacks', slo
   await team.say('b', 'revoke file:web.invite:5 --alone')
   team.share('b', 'r')
   t.ok((await team.say('r', commit, 10)).includes('add --drop-revocations'))
+  t.ok((await team.say('r', `${commit} --json`, 10)).includes('"code":"ORPHANS_REVOCATION"'))
   await team.say('r', `${commit} --drop-revocations`)
   t.is(await team.knows('r', 'web.invite', 5), 'nothing')
   t.alike(await team.revoked('r'), listed, 'those that it lists stay')

@@ -16,7 +16,8 @@ const doubled: SlotView = { slot: 7, invite: '', state: 'doubled', reason: 'two 
 const revoked: SlotView = {
   ...doubled,
   state: 'refused',
-  reason: 'slot 7 of the invite is revoked'
+  reason: 'slot 7 of the invite is revoked',
+  isRevoked: true
 }
 const cases = [
   { name: 'a taken slot is left', view: doubled, moves: true },

@@ -394,7 +394,14 @@ test('status reports a shadow without a verdict as skipped or inconclusive', (t)
   const view = { ...fresh, rehearsal: { shadow: 'unavailable', phoneHome: 'off' } }
   t.is(row(view, 'rehearsal'), 'shadow skipped, egress off')
   const shadow = ['shadow inconclusive, egress off']
-  const machine = { user: null, overridden: false, limits: null, params: null, shadow }
+  const machine = {
+    user: null,
+    overridden: false,
+    limits: null,
+    params: null,
+    shadow,
+    inconclusiveShadow: shadow
+  }
   t.is(row({ ...view, machine }, 'rehearsal'), 'shadow inconclusive, egress off')
 })
 

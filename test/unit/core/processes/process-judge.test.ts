@@ -99,11 +99,18 @@ test('crashes beside the old worker do not count, and the verdict waits for that
 
 const committed = () => serving(good, 5).upgrade().run(10, good)
 
-test('after the trial, a loop rolls a release back only until its rollout has completed', (t) => {
+test('after the trial, a loop rolls a release back only in the hour after the upgrade', (t) => {
   t.is(committed().run(300, exits(75, '1')).result, 'crash-loop')
-  const server = committed()
-  server.sim.dispatch({ tag: 'completed', release: releaseB })
+  const completed = () => {
+    const server = committed()
+    server.sim.dispatch({ tag: 'completed', release: releaseB })
+    return server
+  }
+  t.is(completed().run(300, exits(75, '1')).result, 'crash-loop', 'also after the completion')
+  const server = completed().run(3600, good)
   t.is(server.run(225, exits(75, '1')).result, 'committed')
+  t.alike(server.judge.judge(server.sim.state).troubles, [{ name: 'worker', state: 'unstable' }])
+  t.is(server.run(225, exits(5, '1')).result, 'committed')
   t.alike(versionHealth(server.sim.state), {
     status: 'crashing',
     process: 'worker',
