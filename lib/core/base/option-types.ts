@@ -6,7 +6,5 @@ export type RuntimeAbortSignal = typeof globalThis extends { AbortSignal: { prot
   ? S
   : { readonly aborted: boolean }
 
-/** DHT nodes, as `HOST:PORT` or objects; or a value of the flag `--bootstrap`, such as `none`. */
-export type BootstrapNodes =
-  | string
-  | readonly (string | { readonly host: string; readonly port: number })[]
+/** DHT nodes, as `HOST:PORT` or objects. An empty list means no DHT. */
+export type BootstrapNodes = readonly (string | { readonly host: string; readonly port: number })[]

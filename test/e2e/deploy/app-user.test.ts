@@ -137,8 +137,7 @@ test('a home that cannot be used is refused with the reason', options, async (t)
 test('the app gets a copy of a Node that its user cannot reach', options, async (t) => {
   const script = `
     import { environment } from '${import.meta.resolve('../../../lib/host/deploy/spec/environment.js')}'
-    import { realClock } from '../../../lib/host/system/clock.ts'
-import { realDisk } from '${import.meta.resolve('../../../lib/host/system/disk.js')}'
+    import { realDisk } from '${import.meta.resolve('../../../lib/host/system/disk.js')}'
     import { Home } from '${import.meta.resolve('../../../lib/host/deploy/home/home.js')}'
     process.umask(0o077)
     const home = new Home(realDisk(), process.argv[1], ${JSON.stringify(first)})

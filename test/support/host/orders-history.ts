@@ -12,8 +12,8 @@ import { cannotRunContainers } from './image-tree.ts'
 import { openOrdersNode, places, type OrdersNode, type Place } from './orders-app.ts'
 
 const stepsPerHistory = 4
-const goodReleases = [...'abcdefgh']
-const badReleases = [...'mnopqrs']
+const goodReleases = 'abcdefgh'.split('')
+const badReleases = 'mnopqrs'.split('')
 
 interface Run {
   readonly node: OrdersNode

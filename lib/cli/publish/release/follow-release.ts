@@ -488,6 +488,7 @@ class ReleaseProgress {
   /** People read of failures in the list of problems. */
   #noteFailures({ nodeRows }: ChannelStatus): void {
     const id = toZ32(this.#release.id)
+    const { out } = this.#context
     const hasMembers = nodeRows.some(({ member }) => member)
     for (const row of nodeRows) {
       const { key, name, state, target, detail, reason } = row
@@ -495,8 +496,9 @@ class ReleaseProgress {
       this.#reported.add(key)
       const follower = row.follower === true && hasMembers
       if (!follower) this.failedNodes.push(row)
-      const data = { key, name, detail, code: reason?.code ?? null, ...(follower && { follower }) }
-      this.#context.out.result('node-failed', data, null)
+      const code = reason?.code ?? null
+      if (follower) out.result('node-failed', { key, name, detail, code, follower }, null)
+      else out.result('node-failed', { key, name, detail, code }, null)
     }
   }
 }

@@ -77,7 +77,9 @@ export function parseHostPort(text: string): HostPort {
 }
 
 /** Parses the flag `--bootstrap` or the option `bootstrap`. Throws `USAGE`. */
-export function parseBootstrap(nodes: BootstrapNodes): 'public' | 'none' | readonly HostPort[] {
+export function parseBootstrap(
+  nodes: BootstrapNodes | string
+): 'public' | 'none' | readonly HostPort[] {
   if (nodes === 'public' || nodes === 'none') return nodes
   const list = typeof nodes === 'string' ? nodes.split(',') : [nodes].flat()
   if (list.length === 0) return 'none'

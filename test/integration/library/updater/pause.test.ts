@@ -89,7 +89,7 @@ test('overlapping checks cause no warning', socketTimeout, async (t) => {
 test('Bare: pause, resume and skip', socketTimeout, async (t) => {
   if (skipWithoutBare(t)) return
   const [project, publisher] = [await bareProject(t), await LoopbackPublisher.create(t)]
-  const options = { ...appOptions(publisher), bootstrap: 'none' }
+  const options = { ...appOptions(publisher), bootstrap: 'none' as never }
   await publishVersion(publisher, 1)
   await runApp(t, options)
   await publishVersion(publisher, 2)

@@ -56,7 +56,10 @@ async function install(t: TestContext, runtime: string) {
       await new Promise<void>((resolve) => {
         child.stdout.on('data', (chunk) => String(chunk).includes('ready') && resolve())
       })
-      return async () => await Promise.all([once(child, 'close'), child.kill()])
+      return async () => {
+        child.kill()
+        return await once(child, 'close')
+      }
     }
   }
 }

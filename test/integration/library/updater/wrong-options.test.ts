@@ -11,7 +11,7 @@ test('an unknown option, or an `installer` that is no version, is refused', asyn
     [{ installer: 'deb' }, /"installer" must be a version/]
   ] as const) {
     const options = { ...offlineOptions, folder, ...wrong }
-    t.exception(() => subscribe(options), message)
+    await t.exception(() => subscribe(options), message)
     await t.exception(openUpdater(options), message)
     await t.exception(check(options), message)
   }
