@@ -121,7 +121,7 @@ test("the API takes the flag's `none`, and repeats no progress", slow, async (t)
   const texts: string[] = []
   const api = createPublisher({
     home,
-    network: { bootstrap: 'none', host: '127.0.0.1' },
+    network: { bootstrap: 'none' as never, host: '127.0.0.1' },
     onEvent: ({ tag, text }) => void (tag === 'progress' && texts.push(text))
   })
   const request = await api.propose(await api.pack(signers.file('build')), { nodes: 1 })
