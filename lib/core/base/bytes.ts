@@ -104,6 +104,11 @@ export function plain(bytes: Bytes): Bytes {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
+/** A copy for other people's code, which may call the methods of a `Buffer`. */
+export function toBuffer(bytes: Bytes): Bytes {
+  return b4a.from(bytes)
+}
+
 /** Copies the bytes, so that a small slice does not keep a large network buffer alive. */
 export function copy(bytes: Bytes): Bytes {
   const result = new Uint8Array(bytes.byteLength)

@@ -144,7 +144,7 @@ export async function readDeploymentView(
     limits:
       spec === null || !hasProgram(spec)
         ? null
-        : await appliedLimits(spec.limits, { user, isContainer: isIsolated }),
+        : await appliedLimits(spec.limits, { user, program: runners.find(spec)?.program }),
     ...(await shadowView(disk, home, subject, next !== null)),
     failures: deployer.failures.shown,
     ...(failedChecks.length > 0 && { checkFailures: failedChecks }),

@@ -5,15 +5,17 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { OtaError } from '../../core/base/errors.ts'
 import { MIB, SECOND } from '../../core/base/units.ts'
-import { isScratch, listFiles, type ListedFile } from '../system/app-files.ts'
+import {
+  isScratch,
+  listFiles,
+  rescuedFolder,
+  rescuePrefix,
+  type ListedFile
+} from '../system/app-files.ts'
 import { isAccessible, unlessGone } from '../system/files.ts'
 import { isSystemError } from '../system/system-errors.ts'
 import { helperEnv } from './helper.ts'
 import { writableFolder, type ContainerName } from './job.ts'
-
-export const rescuedFolder = 'rescued'
-/** Begins the name of a container's folder in `rescued/`. */
-export const rescuePrefix = 'container-'
 
 /** A file beside the writable layer of an app's container. It names the release, and dates the start. */
 const startMark = 'release'

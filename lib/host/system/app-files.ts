@@ -3,6 +3,11 @@ import type { Stats } from 'node:fs'
 import { lstat, readdir } from 'node:fs/promises'
 import { unlessGone } from './files.ts'
 
+/** In a node's home: files that the app wrote to a place that the next release lacks. */
+export const rescuedFolder = 'rescued'
+/** Begins the name of a container's folder in `rescued/`. */
+export const rescuePrefix = 'container-'
+
 export interface ListedFile {
   /** From the top of the listing. */
   readonly path: string

@@ -127,7 +127,7 @@ export class TreeHome {
   /** The paths that raise the alarm. */
   async written(): Promise<readonly string[]> {
     const { home, files } = this
-    const monitor = new WrittenFiles({ clock: realClock(), disk, log: noop, home, files })
+    const monitor = new WrittenFiles({ clock: realClock(), disk, log: noop, home, files, runners })
     await monitor.check()
     await monitor.close()
     return monitor.paths

@@ -5,6 +5,7 @@ import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { CutoverState, SlotName } from '../../../core/cutover/state.ts'
 import type { LauncherClient } from '../../launcher/launcher-client.ts'
 import type { SpawnOrder } from '../../launcher/types.ts'
+import type { Limits } from '../../sandbox/privileges/limits.ts'
 import type { CommandResult, RunBounds } from '../../system/run-bounded.ts'
 import type { Pointer } from '../../../core/records/current-pointer.ts'
 import type { Argv, OtaJson } from '../../../core/records/ota-json/types.ts'
@@ -42,6 +43,8 @@ export interface Runner {
   readonly install?: (app: Installation) => Promise<void>
   /** Removes what `install` made for all releases but those in `keep`. */
   readonly collect?: (site: Site, keep: readonly string[]) => Promise<void>
+  /** The first few files of data outside the release folder that the next start will lack. */
+  readonly unkeptFiles?: (site: Site, max: number) => Promise<readonly string[]>
   /** What the host must provide; checked while the running version is still undisturbed. */
   readonly requirements: (app: Installation) => readonly Requirement[]
   /** The requirements that may explain a failure, most specific first. */
@@ -113,6 +116,8 @@ export interface Program extends ShadowSandbox, HookSandbox {
   readonly measuredPid?: (app: RunningApp) => number | null
   /** Set if the app has its own user and cgroup, whatever the node's settings. Shown in `status`. */
   readonly describeIsolation?: (spec: RunSpec) => string
+  /** Set if the app has its own cgroup: the limits without those that this host cannot enforce there. */
+  readonly enforceable?: (limits: Limits) => Limits
   /** Set if a running app cannot read the parameters of a later release. */
   readonly restartsForParams?: true
   /** Why the release could not be started now, or null. `doctor` asks for the previous version. */

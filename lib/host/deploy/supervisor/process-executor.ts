@@ -144,8 +144,8 @@ export class ProcessExecutor {
     const { home, runners } = this.#deps
     const spec = this.#running[slot]?.spec
     if (spec === undefined) return
-    const isContainer = typeof runners.find(spec)?.program?.describeIsolation?.(spec) === 'string'
-    this.#unmetLimits[slot] = await unmetLimits(spec, { user: home.user, isContainer })
+    const program = runners.find(spec)?.program
+    this.#unmetLimits[slot] = await unmetLimits(spec, { user: home.user, program })
   }
 
   /** What the machine fails to give the process in a slot, or to measure of it. */

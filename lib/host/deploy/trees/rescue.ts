@@ -2,7 +2,7 @@
 import { readdirSync, rmdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Disk } from '../../../core/base/ports.ts'
-import { rescuedFolder } from '../../container/rescue.ts'
+import { rescuedFolder } from '../../system/app-files.ts'
 import { bestEffort } from '../../system/system-errors.ts'
 
 /** An unused path for files of `release`. They keep their relative paths below it. */

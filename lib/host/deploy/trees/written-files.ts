@@ -4,13 +4,14 @@ import { noop } from '../../../core/base/noop.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import { rescuedFolder, rescuePrefix, unkeptFiles } from '../../container/rescue.ts'
-import { onDisk } from '../../system/system-errors.ts'
+import { rescuedFolder, rescuePrefix } from '../../system/app-files.ts'
 import type { InstalledTrees } from './installed-trees.ts'
 import type { PersistentPaths } from './persistent-paths.ts'
+import type { RunnerSet } from '../runner/runner-set.ts'
 import type { HomeContext } from '../spec/installation.ts'
 
 export interface WrittenFilesDeps extends HomeContext {
+  readonly runners: RunnerSet
   readonly files: { readonly trees: InstalledTrees; readonly persistent: PersistentPaths }
 }
 
@@ -68,7 +69,7 @@ export class WrittenFiles {
   }
 
   async #find(): Promise<readonly string[]> {
-    const { disk, home, files } = this.#deps
+    const { disk, home, files, runners } = this.#deps
     const paths: (readonly string[])[] = []
     for (const release of await files.trees.list()) {
       if (!(await files.trees.manifests.hasRun(release))) continue
@@ -79,8 +80,10 @@ export class WrittenFiles {
       const tree = relative(home.path, home.tree(release))
       paths.push(written.filter((path) => !declared.includes(path)).map((path) => join(tree, path)))
     }
-    const inContainers = await onDisk('read', home.path, () => unkeptFiles(home.path, pathsMax))
-    paths.push(inContainers.map((path) => relative(home.path, path)))
+    for (const runner of runners.all) {
+      const unkept = (await runner.unkeptFiles?.(this.#deps, pathsMax)) ?? []
+      paths.push(unkept.map((path) => relative(home.path, path)))
+    }
     for (const name of await disk.list(join(home.path, rescuedFolder))) {
       if (name.startsWith(rescuePrefix)) continue
       const folder = join(rescuedFolder, name)

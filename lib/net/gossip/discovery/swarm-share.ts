@@ -1,8 +1,7 @@
 /* oxlint-disable no-underscore-dangle -- These are Hyperswarm's names. */
-import b4a from 'b4a'
 import type Hyperswarm from 'hyperswarm'
 import type { Connection, PeerInfo } from 'hyperswarm'
-import { toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { toBuffer, toHex, type Bytes } from '../../../core/base/bytes.ts'
 
 /** Upswell takes a quarter of `maxPeers`. With fewer than the least, the fleet would fall apart. */
 const shareLimits = { least: 8, most: 32 }
@@ -67,14 +66,14 @@ export class SwarmShare {
    * firewall directly bans nobody.
    */
   admits(key: Bytes): boolean {
-    return !this.#internals?._firewall(b4a.from(key), null)
+    return !this.#internals?._firewall(toBuffer(key), null)
   }
 
   /** Dials once, and returns false for a peer that the swarm already deals with or would refuse. */
   dial(key: Bytes, nowMs: number): boolean {
     const swarm = this.#internals
     if (swarm === null || swarm.peers.has(toHex(key)) || !this.admits(key)) return false
-    const peer = swarm._upsertPeer(b4a.from(key), null)
+    const peer = swarm._upsertPeer(toBuffer(key), null)
     // Only the flushes that begin from now on count this dial.
     peer._flushTick = swarm._flushTick
     swarm._connect(peer, true)

@@ -273,7 +273,7 @@ async function faultsFor(nofile: number) {
   const ota = decodeOtaJson(Buffer.from('{ "name": "a", "start": ["a"], "health": "/" }'))
   const spec = mergeRunSpec({ release: idOf(0), ota }, local)
   const limits = { ...spec.limits, nofile }
-  return await unmetLimits({ ...spec, limits }, { user: null, isContainer: false })
+  return await unmetLimits({ ...spec, limits }, { user: null, program: undefined })
 }
 
 test('a limit that the machine cannot give is a fault, and no other', async (t) => {

@@ -6,7 +6,7 @@ import type { Argv } from '../../../../core/records/ota-json/types.ts'
 import { diskMarginBytes } from '../../../../core/base/limits.ts'
 import { MIB } from '../../../../core/base/units.ts'
 import * as json from '../../../../core/records/json-format.ts'
-import { limitsWarning } from '../../../container/cgroups.ts'
+import { enforceable, limitsWarning } from '../../../container/cgroups.ts'
 import { missingForContainers } from '../../../container/check.ts'
 import {
   volumesFolder,
@@ -17,7 +17,7 @@ import {
 } from '../../../container/job.ts'
 import { useLayer } from '../../../container/layer.ts'
 import { removeAbandoned } from '../../../container/remove.ts'
-import { removeDeep } from '../../../container/rescue.ts'
+import { removeDeep, unkeptFiles } from '../../../container/rescue.ts'
 import { installedRuntime } from '../../../container/runtime.ts'
 import { onDisk } from '../../../system/system-errors.ts'
 import { containerCommand } from '../../../container/starter-command.ts'
@@ -243,6 +243,8 @@ export const containerRunner: Runner = {
   accepts: isImageRelease,
   owns: ({ runner }) => runner === runnerName,
   writesToTree: false,
+  unkeptFiles: async ({ home }, max) =>
+    await onDisk('read', home.path, () => unkeptFiles(home.path, max)),
   stateFolder: volumesFolder,
   createSpec: createContainerSpec,
   localSettings(spec) {
@@ -269,6 +271,7 @@ export const containerRunner: Runner = {
     needsCopy: true,
     measuredPid: firstProcess,
     describeIsolation,
+    enforceable,
     restartsForParams: true,
     startFault: async () => (await missingForContainers())?.text ?? null
   }
