@@ -19,7 +19,7 @@ import { reservePort } from '../../support/ports.ts'
 const execute = promisify(execFile)
 const [job = '', script = ''] = [
   ...readExamples('docs/releasing.md#Release from CI'),
-  ...readExamples('docs/library.md#Publish from JavaScript')
+  ...readExamples('docs/reference/library.md#Publish from JavaScript')
 ].flatMap((part) => (part.tag === 'block' ? [part.text] : []))
 const [productionJob = ''] = readExamples('docs/production.md').flatMap((part) =>
   part.tag === 'block' && part.text.includes('$UPSWELL_KEY') ? [part.text] : []

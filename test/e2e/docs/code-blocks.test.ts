@@ -85,7 +85,7 @@ test('documented code compiles against the package', async (t) => {
   const folder = await t.tmp()
   install(folder)
   let checked = 0
-  for (const page of ['README.md', 'docs/library.md']) {
+  for (const page of ['README.md', 'docs/library.md', 'docs/reference/library.md']) {
     for (const part of readExamples(page)) {
       if (part.tag !== 'block' || !/from 'upswell(?:\/publish)?'/.test(part.text)) continue
       const { output } = compile(

@@ -1,4 +1,4 @@
-// Runs the level 2 app of docs/library.md under a launcher.
+// Runs the level 2 app of docs/reference/library.md under a launcher.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -7,7 +7,7 @@ import { httpGet } from '../../support/host/http-load.ts'
 import { openRig } from '../../support/host/launcher-rig.ts'
 
 test('the documented app takes over, releases, resumes and drains', async (t) => {
-  const section = readSection('docs/library.md', 'Write a level 2 app')
+  const section = readSection('docs/reference/library.md', 'Write a level 2 app')
   const [, source = ''] = /```js\n(.*?)```/s.exec(section) ?? []
   const rig = await openRig(t)
   const release = '1'.repeat(52)
