@@ -1,15 +1,12 @@
 /** Generates the specification of the table of blame from its rows. */
 import { analysisRows, guessedSignals, measuredSignals } from '../lib/core/blame/analysis-rows.ts'
+import { attemptRows } from '../lib/core/blame/attempt-rows.ts'
 import type { Decision, Fault } from '../lib/core/blame/blame.ts'
 import { machineRows } from '../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../lib/core/blame/other-rows.ts'
 import { processRows } from '../lib/core/blame/process-rows.ts'
 import { releaseCommandRows } from '../lib/core/blame/release-command-rows.ts'
-import {
-  missingRiseRows,
-  standstillRows,
-  standstillTestRows
-} from '../lib/core/blame/standstill-rows.ts'
+import { missingRiseRows, standstillRows } from '../lib/core/blame/standstill-rows.ts'
 import { code, table, type Row } from './markdown.ts'
 
 type Rows = readonly (Decision & { readonly when: object; readonly fault?: Fault })[]
@@ -49,9 +46,9 @@ export function blamePage(describe: Describe): Row {
     return [`### ${describe(name)}`].concat(section(rows, factsType, describe))
   })
   return [
-    'The table decides whose fault a failure is. It has three parts. For each question, one function computes the facts, the first row that matches answers, and the node carries the answer out. Only the fault `release` counts against a rollout or a change of variables. The times are in spec/failures.md and spec/canary-analysis.md.',
+    'The table decides whose fault a failure is. It has four parts. For each question, one function computes the facts, the first row that matches answers, and the node carries the answer out. Only the fault `release` counts against a rollout or a change of variables. The times are in spec/failures.md and spec/canary-analysis.md.',
     table(
-      ['Action in the first two parts', 'The node'],
+      ['Action in the first three parts', 'The node'],
       [
         ['roll-back', 'returns to the previous version, or stays there'],
         [
@@ -79,10 +76,11 @@ export function blamePage(describe: Describe): Row {
     '### A standstill of all nodes',
     'These rows apply while the new version serves. Only `continue` lets the rollout go on.',
     ...section(standstillRows, 'StandstillFacts', describe),
-    'These apply while the node runs the old version because of the standstill.',
-    ...section(standstillTestRows, 'StandstillTestFacts', describe),
     '### A reading that has yet to rise',
     ...section(missingRiseRows, 'MissingRiseFacts', describe),
+    '## After going back',
+    'One procedure follows `test-previous`, whatever the symptom was. The check that found the symptom watches the previous version, and these rows say what follows. An attempt counts towards the limit of five, unless `migration-or-outage` or a command of a person ends it.',
+    ...section(attemptRows, 'AttemptFacts', describe),
     '## Other questions',
     ...questions
   ]

@@ -280,7 +280,15 @@ function otaJson(path: string): Row {
 }
 
 function blame(path: string): Row {
-  const source = ['process', 'machine', 'analysis', 'standstill', 'release-command', 'other']
+  const source = [
+    'process',
+    'machine',
+    'analysis',
+    'standstill',
+    'attempt',
+    'release-command',
+    'other'
+  ]
     .map((part) => readFileSync(`${path}/${part}-rows.ts`, 'utf8'))
     .join('\n')
   const comments = commentsIn(source.replaceAll('interface ', 'const ').replaceAll('readonly ', ''))

@@ -29,36 +29,24 @@ export interface AnalysisFacts {
   /** What is being judged. */
   readonly change: 'release' | 'variables'
   /**
-   * How the previous version, or the previous variables, fared under the same check. `unclear`: the
-   * check ran without a result. `untestable`: the node cannot roll back, or has not been able to since the finding.
+   * `fails`: nodes that still run the previous version show the same finding. `untestable`: the node
+   * cannot roll back, or has not been able to since the finding.
    */
-  readonly oldVersion: 'untested' | 'works' | 'fails' | 'unclear' | 'untestable'
+  readonly oldVersion: 'untested' | 'fails' | 'untestable'
   /**
    * `present`: seen for the first time. `ended`: it went away without a rollback. `returned`: seen
    * again at a second attempt. `lasting`: it has outlasted the time that it was given.
    */
   readonly symptom: 'present' | 'ended' | 'returned' | 'lasting'
-  /** The release has used up its attempts on this node. */
-  readonly isLastAttempt: boolean
   /** The release was published with `--now`. */
   readonly isHotfix: boolean
   /** With this release, the signers return to earlier files. */
   readonly isRollback: boolean
-  /** The release has a release command, which may have changed a database that both versions use. */
-  readonly hasReleaseCommand: boolean
-  /** The old version has served for two more windows since it was known to fail. */
-  readonly hasHadTurn: boolean
-  /** A check that `ota.json` declares has failed on the old version for a whole period. */
-  readonly isDeclared: boolean
-  /** The old version showed the same finding before the release began on any node. */
-  readonly predatesRelease: boolean
   /**
    * The previous version was in an incident or unproven, and failed clearly more requests just before
    * the switch. Or it was unproven, and had the same finding in anything but failed requests.
    */
   readonly isOldVersionNoBetter: boolean
-  /** The rollout is complete, or the signers have widened it to all nodes. */
-  readonly isWidened: boolean
   /** A follower has only its own readings against a release that the members have completed. */
   readonly isUnconfirmedOnFollower: boolean
   /** A replaced worker is still running, and may hold a lock or a port of the new worker. */
@@ -69,140 +57,20 @@ export interface AnalysisFacts {
 
 export interface AnalysisRow extends Row<
   AnalysisFacts,
-  | 'roll-back'
-  | 'test-previous'
-  | 'retry'
-  | 'new-baseline'
-  | 'new-readings'
-  | 'ask'
-  | 'wait'
-  | 'continue'
+  'roll-back' | 'test-previous' | 'ask' | 'wait' | 'continue'
 > {
   readonly fault: Fault
 }
 
-/** The node has rolled back, or other nodes show how the old version fares. */
-const withOldVersion: readonly AnalysisRow[] = [
+const whileNewVersionServes: readonly AnalysisRow[] = [
   {
-    name: 'regression-returned',
-    when: { oldVersion: 'works', symptom: 'returned' },
-    action: 'roll-back',
-    fault: 'release',
-    explanation:
-      'The release measured worse at two attempts, and the previous version did not, so the release is blamed.'
-  },
-  // An outage may have ended just as the node rolled back.
-  {
-    name: 'second-attempt',
-    when: { oldVersion: 'works' },
-    action: 'retry',
-    fault: 'unknown',
-    explanation:
-      'The previous version measures well, but an outage may have ended just then, so the release gets a second attempt.'
-  },
-  {
-    name: 'empty-queue',
-    when: { signal: 'idle', oldVersion: 'fails' },
-    action: 'retry',
-    fault: 'outage',
-    explanation:
-      "The previous version's workers are idle too, so the queue is empty and the node tries the release again."
-  },
-  {
-    name: 'old-bug',
-    when: { signal: 'new-paths', oldVersion: 'fails', symptom: 'present', isLastAttempt: false },
-    action: 'retry',
-    fault: 'outage',
-    explanation:
-      'The previous version fails such paths too, as when a crawler hits an old bug, so the node tries the release again and allows for those errors.'
-  },
-  // An incident that had only just begun looked smaller than it is.
-  {
-    name: 'incident-before-release',
-    when: { signal: 'requests', oldVersion: 'fails', symptom: 'present', predatesRelease: true },
-    action: 'retry',
-    fault: 'outage',
-    explanation:
-      'The previous version has failed requests since before the rollout, so the node tries the release again and compares it with that incident.'
-  },
-  // An old version that a migration has broken would never show the end of the outage.
-  {
-    name: 'migration-or-outage',
-    when: { oldVersion: 'fails', symptom: 'present', hasReleaseCommand: true, hasHadTurn: true },
-    action: 'retry',
-    fault: 'outage',
-    explanation:
-      'The previous version fails too, because of an outage or of the release command, so the node tries both versions in turn.'
-  },
-  {
-    name: 'both-measure-worse',
-    when: { oldVersion: ['fails', 'unclear'], symptom: 'present' },
+    name: 'old-nodes-fail-too',
+    when: { oldVersion: 'fails' },
     action: 'wait',
     fault: 'outage',
     explanation:
-      'The previous version measures worse too, so the node assumes an outage and waits for its end.'
+      'Nodes with the previous version measure worse too, so the node assumes an outage and waits for its end.'
   },
-  // A restart or a lull can change a reading for good.
-  {
-    name: 'readings-changed',
-    when: { oldVersion: 'fails', symptom: 'lasting', isLastAttempt: false, isDeclared: true },
-    action: 'new-readings',
-    fault: 'outage',
-    explanation:
-      "The previous version has failed a declared check for a whole period, so the node tries the release again and compares it with that version's present readings."
-  },
-  // Otherwise the release may have caused the change, and would pass against what it has broken.
-  {
-    name: 'change-before-release',
-    when: { oldVersion: 'fails', symptom: 'lasting', isLastAttempt: false, predatesRelease: true },
-    action: 'new-baseline',
-    fault: 'outage',
-    explanation:
-      'The previous version has measured worse since before the rollout, so the node compares the release with that version as it is now.'
-  },
-  {
-    name: 'change-after-widening',
-    when: {
-      signal: [...measuredSignals, ...guessedSignals].filter((signal) => signal !== 'verify'),
-      oldVersion: 'fails',
-      symptom: 'lasting',
-      isLastAttempt: false,
-      predatesRelease: false,
-      isWidened: true
-    },
-    action: 'new-baseline',
-    fault: 'outage',
-    explanation:
-      'The previous version keeps measuring worse, and the release is for all nodes, so the node compares it with that version as it is now.'
-  },
-  // The old version has no `verify` command, so its failure does not prove an outage.
-  {
-    name: 'verify-never-passed',
-    when: { signal: 'verify', oldVersion: 'unclear', isLastAttempt: true },
-    action: 'roll-back',
-    fault: 'release',
-    explanation:
-      'The verify command failed at every attempt, and nothing proves an outage, so the release is blamed.'
-  },
-  {
-    name: 'never-attributed',
-    when: { oldVersion: ['fails', 'unclear'], isLastAttempt: true },
-    action: 'roll-back',
-    fault: 'host',
-    explanation:
-      'Both versions measured worse at every attempt, so the node stays on the previous version and does not blame the release.'
-  },
-  {
-    name: 'attempt-after-outage',
-    when: { oldVersion: ['fails', 'unclear'] },
-    action: 'retry',
-    fault: 'outage',
-    explanation:
-      'The previous version was affected too, so the node assumes an outage and tries the release again.'
-  }
-]
-
-const whileNewVersionServes: readonly AnalysisRow[] = [
   {
     name: 'symptom-ended',
     when: { symptom: 'ended' },
@@ -327,14 +195,6 @@ const forVariables: readonly AnalysisRow[] = [
     action: 'roll-back',
     fault: 'release',
     explanation: 'The app measures worse with the new variables, so the node refuses them.'
-  },
-  {
-    name: 'variables-stopped-jobs',
-    when: { signal: 'idle', change: 'variables', oldVersion: 'works' },
-    action: 'roll-back',
-    fault: 'release',
-    explanation:
-      'A worker takes jobs only with the previous variables, so the node refuses the new ones.'
   }
 ]
 
@@ -356,7 +216,6 @@ export const analysisRows: readonly AnalysisRow[] = [
       'A rollback gives up the jobs, routes and speed that a later version brought, so their loss does not count.'
   },
   ...forVariables,
-  ...withOldVersion,
   ...whileNewVersionServes,
   {
     name: 'undecided',

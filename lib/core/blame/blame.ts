@@ -21,7 +21,7 @@ export interface Row<Facts, Action extends string> extends Decision<Action> {
   readonly when: { readonly [Fact in keyof Facts]?: Facts[Fact] | readonly Facts[Fact][] }
 }
 
-/** The first row that matches decides. The last row has no conditions. */
+/** The first row that matches decides. The last row has no conditions. A missing fact is false. */
 export function findRow<Facts, Answer>(
   rows: readonly (Answer & Pick<Row<Facts, string>, 'when'>)[],
   facts: Facts
@@ -29,7 +29,9 @@ export function findRow<Facts, Answer>(
   const row = rows.find(({ when }) =>
     (Object.keys(when) as (keyof Facts)[]).every((fact) => {
       const wanted: unknown = when[fact]
-      return Array.isArray(wanted) ? wanted.includes(facts[fact]) : wanted === facts[fact]
+      return Array.isArray(wanted)
+        ? wanted.includes(facts[fact])
+        : wanted === (facts[fact] ?? false)
     })
   )
   assert(row !== undefined, 'the last row must match any facts')

@@ -4,18 +4,13 @@ import type { Fault, Row } from './blame.ts'
 /** `cutover/edges/unclean-stops.ts` computes them. */
 export interface MachineFacts {
   /**
-   * How the machine fared with the previous version alone. `untestable`: the node cannot roll back.
-   * `in-outage`: at the last stop, the app was failing together with other members of its cluster.
+   * `untestable`: the node cannot roll back. `in-outage`: at the last stop, the app was failing
+   * together with other members of its cluster.
    */
-  readonly oldVersion: 'untested' | 'works' | 'fails' | 'untestable' | 'in-outage'
-  /** Before this test, the previous version had passed more tests than it had failed. */
-  readonly isRepeat: boolean
+  readonly oldVersion: 'untested' | 'untestable' | 'in-outage'
 }
 
-export interface MachineRow extends Row<
-  MachineFacts,
-  'roll-back' | 'test-previous' | 'retry' | 'wait'
-> {
+interface MachineRow extends Row<MachineFacts, 'test-previous' | 'wait'> {
   readonly fault: Fault
 }
 
@@ -36,31 +31,6 @@ export const machineRows: readonly MachineRow[] = [
     fault: 'outage',
     explanation:
       'The machine went down while the cluster was down too, so the node starts the release again and does not blame it.'
-  },
-  {
-    name: 'machine-down-with-both',
-    when: { oldVersion: 'fails' },
-    action: 'retry',
-    fault: 'host',
-    explanation:
-      'The machine fails with the previous version too, so the node does not blame the release, and tries it again.'
-  },
-  // A bad power supply can spare the old version by chance.
-  {
-    name: 'machine-up-once',
-    when: { oldVersion: 'works', isRepeat: false },
-    action: 'retry',
-    fault: 'unknown',
-    explanation:
-      'The machine stays up with the previous version, but a fault of its own may have ended, so the release gets another attempt.'
-  },
-  {
-    name: 'machine-down-only-with-release',
-    when: { oldVersion: 'works', isRepeat: true },
-    action: 'roll-back',
-    fault: 'release',
-    explanation:
-      'The machine has kept going down with the release at two attempts, and stays up with the previous version, so the release is blamed.'
   },
   {
     name: 'machine-keeps-going-down',

@@ -10,21 +10,15 @@ export interface ProcessFacts {
   /** `completed` once the rollout is complete. Before that, `trial` during the node's trial, and then `rolling-out`. */
   readonly stage: 'trial' | 'rolling-out' | 'completed'
   /**
-   * How the previous version fared under the same check. `untestable`: the node cannot roll back.
-   * `incompatible`: it fails on data that the release has converted one way, as is to be expected.
+   * `untestable`: the node cannot roll back. `incompatible`: the previous version fails on data that
+   * the release has converted one way, as is to be expected.
    */
-  readonly oldVersion: 'untested' | 'works' | 'fails' | 'untestable' | 'incompatible'
+  readonly oldVersion: 'untested' | 'untestable' | 'incompatible'
   /**
-   * `present`: seen for the first time. `ended`: the old version has recovered. `returned`: seen
-   * again at a second attempt. `lasting`: it has outlasted the time that it was given.
+   * `present`: seen for the first time. `returned`: seen again at a second attempt. `lasting`: it has
+   * outlasted the time that it was given.
    */
-  readonly symptom: 'present' | 'ended' | 'returned' | 'lasting'
-  /** The release has used up its attempts on this node. */
-  readonly isLastAttempt: boolean
-  /** An earlier attempt on this node has ended in an outage. */
-  readonly followsOutage: boolean
-  /** The release's command has run here, and the old version served until then. */
-  readonly mayHaveBrokenOld: boolean
+  readonly symptom: 'present' | 'returned' | 'lasting'
   /** The node has not committed the version yet. */
   readonly isInTrial: boolean
   /** The version is being installed on a node that had none. */
@@ -74,62 +68,7 @@ export interface ProcessRow extends Row<
 
 const hasWorked = ['here', 'elsewhere'] as const
 
-/** The node has tested the old version, or cannot test it. */
-const withOldVersion: readonly ProcessRow[] = [
-  {
-    name: 'both-fail',
-    when: { oldVersion: 'fails', symptom: 'present' },
-    action: 'wait',
-    fault: 'outage',
-    explanation:
-      'The previous version fails too, so the node assumes an outage and does not blame the release.'
-  },
-  {
-    name: 'old-may-be-migrated',
-    when: { oldVersion: 'fails', symptom: 'lasting', mayHaveBrokenOld: true },
-    action: 'retry',
-    fault: 'outage',
-    explanation:
-      'The previous version keeps failing, perhaps because of the release command, so the node tries the release again every minute.'
-  },
-  // The old version recovers each time that the release is taken away.
-  {
-    name: 'outage-at-every-attempt',
-    when: {
-      oldVersion: 'fails',
-      symptom: 'ended',
-      isLastAttempt: true,
-      hasWorked: 'nowhere'
-    },
-    action: 'roll-back',
-    fault: 'release',
-    explanation:
-      'The release has worked nowhere, and the previous version failed after each of its attempts and then recovered, so the release is blamed.'
-  },
-  {
-    name: 'both-keep-failing',
-    when: { oldVersion: 'fails', isLastAttempt: true },
-    action: 'roll-back',
-    fault: 'host',
-    explanation:
-      'Both versions failed at every attempt, so the node stays on the previous version and does not blame the release.'
-  },
-  {
-    name: 'start-after-outage',
-    when: { oldVersion: 'fails', symptom: ['ended', 'lasting'] },
-    action: 'retry',
-    fault: 'outage',
-    explanation:
-      'The previous version failed too, so the node assumes an outage and tries the release again.'
-  },
-  {
-    name: 'attempt-after-boot',
-    when: { oldVersion: 'works', followsBoot: true },
-    action: 'retry',
-    fault: 'unknown',
-    explanation:
-      'The release failed just after a boot, when a service may be late, so it gets another attempt.'
-  },
+const withoutRollback: readonly ProcessRow[] = [
   {
     name: 'no-test-after-boot',
     when: { oldVersion: 'untestable', followsBoot: true },
@@ -137,24 +76,6 @@ const withOldVersion: readonly ProcessRow[] = [
     fault: 'unknown',
     explanation:
       'The release failed just after a boot, when a service may be late, so the node keeps restarting it and does not blame it.'
-  },
-  // An outage may have ended just before the test.
-  {
-    name: 'second-start',
-    when: { oldVersion: 'works', symptom: 'present', hasWorked },
-    action: 'retry',
-    fault: 'unknown',
-    explanation:
-      'The release has worked before, and an outage may have ended just before the previous version started, so the release gets a second attempt.'
-  },
-  // The outage may have returned. The plan grants no retry to a canary that has announced a delay.
-  {
-    name: 'second-start-after-outage',
-    when: { oldVersion: 'works', symptom: 'present', followsOutage: true },
-    action: 'retry',
-    fault: 'unknown',
-    explanation:
-      'An earlier attempt met an outage, which may have returned, so the release gets another attempt.'
   },
   {
     name: 'first-install-failed',
@@ -193,13 +114,6 @@ const withOldVersion: readonly ProcessRow[] = [
     fault: 'release',
     explanation:
       'The release failed and nothing points to an outage, so it is blamed, although the previous version cannot take over.'
-  },
-  {
-    name: 'only-new-fails',
-    when: { oldVersion: 'works' },
-    action: 'roll-back',
-    fault: 'release',
-    explanation: 'The release failed, and nothing points to an outage, so the release is blamed.'
   }
 ]
 
@@ -420,7 +334,7 @@ const beforeTest: readonly ProcessRow[] = [
 ]
 
 export const processRows: readonly ProcessRow[] = [
-  ...withOldVersion,
+  ...withoutRollback,
   ...afterConversion,
   ...beforeTest,
   {

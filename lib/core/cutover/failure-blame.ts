@@ -1,7 +1,9 @@
 /** Computes the facts about a failed process, and asks the table of blame. */
 import { unreachable } from '../base/assert.ts'
 import { MINUTE, SECOND } from '../base/units.ts'
-import { findRow } from '../blame/blame.ts'
+import type { AttemptFacts, AttemptRow } from '../blame/attempt-rows.ts'
+import { judgeAttempt, noAttempts, type Attempts } from '../blame/attempts.ts'
+import { findRow, type Decision } from '../blame/blame.ts'
 import { memberProbeRows, ownRollbackRows } from '../blame/other-rows.ts'
 import { processRows, type ProcessFacts, type ProcessRow } from '../blame/process-rows.ts'
 import { mainProcess } from '../records/ota-json/process-names.ts'
@@ -17,8 +19,6 @@ import { lateFailureOf, type LateFailure } from './failure-state.ts'
 
 /** A failure that begins this soon after the daemon's start is attributed to the restart. */
 const bootMs = 10 * MINUTE
-/** The attempts of a release on one node, if each ends in an outage. */
-export const attemptsMax = 5
 /** A service that only restarts is back within this time. A crash loop spans at least two runs. */
 const briefOutageMs = 45 * SECOND
 
@@ -69,21 +69,59 @@ export type Observation =
       readonly followsBoot?: boolean
     }
 
-export function blameFailure(state: CutoverState, seen: Observation): ProcessRow {
-  return findRow(processRows, processFacts(state, seen))
+/** A row about a process, or about the test of the old version that has followed its failure. */
+export interface FailureRow
+  extends
+    Decision<ProcessRow['action'] | AttemptRow['action']>,
+    Pick<ProcessRow, 'fault' | 'isHeld' | 'excuse'> {}
+
+export function blameFailure(state: CutoverState, seen: Observation): FailureRow {
+  return judgeFailure(state, seen).row
 }
 
-function processFacts(state: CutoverState, seen: Observation): ProcessFacts {
+/** Also counts the attempt, if the old version has been observed after it. */
+export function judgeFailure(
+  state: CutoverState,
+  seen: Observation
+): { readonly row: FailureRow; readonly attempts: Attempts } {
+  const failure = seen.tag === 'old-version-observed' ? seen.failure : null
+  const release =
+    'op' in seen ? seen.op.release : (failure?.release ?? state.pointer?.release ?? '')
+  const confirmations = Number(hasReturned(state, release))
+  const attempts = failure === null ? noAttempts : { ...failure.attempts, confirmations }
+  const compared = comparison(state, seen)
+  if ('symptom' in compared)
+    return { row: findRow(processRows, processFacts(state, seen, release, compared)), attempts }
+  return judgeAttempt(attempts, {
+    signal: 'process',
+    ...compared,
+    hasWorkedNowhere: whereItWorked(state, release) === 'nowhere',
+    followsBoot: failure?.followsBoot === true,
+    mayHaveBrokenOld: mayHaveBrokenOld(state, release),
+    hasHadTurn: compared.course === 'lasting'
+  })
+}
+
+/** Whether the release has failed again after the old version had worked. */
+function hasReturned(state: CutoverState, release: string): boolean {
+  return hasFailedBefore(state, release) || lateFailureOf(state)?.phase === 'confirmed'
+}
+
+type Untested = Pick<ProcessFacts, 'oldVersion' | 'symptom'>
+type Tested = Pick<AttemptFacts, 'oldVersion' | 'course'>
+
+function processFacts(
+  state: CutoverState,
+  seen: Observation,
+  release: string,
+  compared: Untested
+): ProcessFacts {
   const { op, recoveredMs } = state
   const suspected = seen.tag === 'old-version-observed' ? seen.failure : null
   const late = seen.tag === 'late-event' ? seen : null
   const found = seen.tag === 'finding' ? seen : null
-  const release =
-    'op' in seen ? seen.op.release : (suspected?.release ?? state.pointer?.release ?? '')
-  const attempts = suspected?.attempts ?? 0
   const isWorker = found !== null && found.finding.process !== mainProcess
   const isInTrial = op?.state === 'trial'
-  const compared = comparison(state, seen)
   const signal = observedSignal(state, seen)
   const isRunning = found !== null || (seen.tag === 'trial-failure' && signal === 'probe')
   return {
@@ -91,9 +129,6 @@ function processFacts(state: CutoverState, seen: Observation): ProcessFacts {
     process: suspected?.process ?? (isWorker ? 'worker' : 'web'),
     stage: isCompleted(state) ? 'completed' : isInTrial ? 'trial' : 'rolling-out',
     ...compared,
-    isLastAttempt: attempts >= attemptsMax,
-    followsOutage: attempts > (hasFailedBefore(state, release) ? 2 : 1),
-    mayHaveBrokenOld: mayHaveBrokenOld(state, release),
     isInTrial,
     isFirstInstall: isInTrial && op.from === null,
     hasWorked: whereItWorked(state, release),
@@ -118,7 +153,6 @@ function processFacts(state: CutoverState, seen: Observation): ProcessFacts {
 }
 
 function isAfterBoot(seen: Observation): boolean {
-  if (seen.tag === 'old-version-observed') return seen.failure.followsBoot
   return 'followsBoot' in seen
     ? seen.followsBoot
     : 'op' in seen && seen.op.reason === 'machine-down'
@@ -156,10 +190,7 @@ function observedSignal(state: CutoverState, seen: Observation): ProcessFacts['s
 }
 
 /** What is known about the old version, and how the failure has developed. */
-function comparison(
-  state: CutoverState,
-  seen: Observation
-): Pick<ProcessFacts, 'oldVersion' | 'symptom'> {
+function comparison(state: CutoverState, seen: Observation): Untested | Tested {
   const { healthPeriod: period } = state
   switch (seen.tag) {
     case 'trial-failure':
@@ -173,19 +204,19 @@ function comparison(
     }
     case 'late-failure': {
       const { phase } = seen.failure
-      if (phase === 'confirming') return { oldVersion: 'works', symptom: 'present' }
+      if (phase === 'confirming') return { oldVersion: 'works', course: 'present' }
       return { oldVersion: phase === 'no-target' ? 'untestable' : 'untested', symptom: 'lasting' }
     }
     case 'old-version-observed': {
       const { release } = seen.failure
-      const isRepeat =
-        hasFailedBefore(state, release) || lateFailureOf(state)?.phase === 'confirmed'
-      const symptom = isRepeat ? 'returned' : 'present'
-      if (!seen.hasFailed) return { oldVersion: 'works', symptom }
-      if (period?.isWorking === true) return { oldVersion: 'fails', symptom: 'ended' }
+      if (!seen.hasFailed) return { oldVersion: 'works', course: 'present' }
+      if (period?.isWorking === true) return { oldVersion: 'fails', course: 'ended' }
       return state.conversion === release
-        ? { oldVersion: 'incompatible', symptom }
-        : { oldVersion: 'fails', symptom: 'lasting' }
+        ? {
+            oldVersion: 'incompatible',
+            symptom: hasReturned(state, release) ? 'returned' : 'present'
+          }
+        : { oldVersion: 'fails', course: 'lasting' }
     }
     case 'conversion-failed':
       return { oldVersion: 'incompatible', symptom: seen.isLasting ? 'lasting' : 'present' }
@@ -194,7 +225,7 @@ function comparison(
       // An old version that failed while the release worked proves no outage.
       return seen.isRepeat
         ? { oldVersion: 'untestable', symptom: 'returned' }
-        : { oldVersion: 'fails', symptom: 'present' }
+        : { oldVersion: 'fails', course: 'present' }
     case 'rollback-impossible': {
       const first = hasFailedBefore(state, seen.op.release) ? 'returned' : 'present'
       return { oldVersion: 'untestable', symptom: seen.isLasting ? 'lasting' : first }

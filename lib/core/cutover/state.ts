@@ -8,6 +8,7 @@
  * - A flip replaces the pointer atomically, like the commit of a transaction. Before the flip, an
  *   op can simply be dropped. After the flip, the op must finish its trial or roll back.
  */
+import type { Attempts } from '../blame/attempts.ts'
 import type { Decision } from '../blame/blame.ts'
 import type { OpStateName, QuarantineReason } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
@@ -202,8 +203,8 @@ export interface FailedAttempt {
   readonly isRequested?: boolean
   /** It failed just after a boot, so it does not count as a first failure. */
   readonly followsBoot: boolean
-  /** The attempts that have failed in this way. */
-  readonly attempts: number
+  /** Its confirmations are in the journal, or in `machineTest`, since they must outlast a boot. */
+  readonly attempts: Attempts
   /** How long the old version must work. */
   readonly observeMs: number
   /** How long the release had been installed. The next attempt must last longer. */

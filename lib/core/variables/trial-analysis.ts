@@ -19,6 +19,7 @@ export type TrialOutcome = 'pending' | 'passed' | 'failed' | 'idle'
 
 /** New values have no rollout and no release command, and the previous values can always return. */
 export const variablesContext: AnalysisContext = {
+  isOfVariables: true,
   canRollBack: true,
   isCompleted: false,
   isWidened: false,
@@ -88,11 +89,11 @@ export function beginTrialAnalysis(
 }
 
 export function trialOutcome(analysis: Analysis): TrialOutcome {
-  const { state, confirmations, question, outputs, activity } = analysis
-  if (state === 'regressed' || state === 'retrying') {
-    const tested = confirmations > 0 ? 'works' : 'fails'
-    const oldVersion = state === 'regressed' ? 'untested' : tested
-    const seen = { of: 'variables', oldVersion } as const
+  const { state, question, outputs, activity } = analysis
+  if (state === 'failed') return 'failed'
+  if (state === 'retrying') return 'passed'
+  if (state === 'regressed') {
+    const seen = { of: 'variables' } as const
     const { action, fault } = blameFor(blameSignalOf(analysis), seen, variablesContext)
     if (fault === 'release') return 'failed'
     return action === 'test-previous' ? 'idle' : 'passed'

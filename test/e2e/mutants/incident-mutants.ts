@@ -44,7 +44,7 @@ export const incidentMutants: Readonly<Record<string, Mutant>> = {
   },
   'stays-on-broken-old': {
     description: 'after an outage, a node waits on an old version that a migration has broken',
-    edits: [[rows, 'hasReleaseCommand: true', 'signal: []']],
+    edits: [['core/blame/attempt-rows.js', 'mayHaveBrokenOld: true', 'signal: []']],
     search: 'incidents'
   }
 }

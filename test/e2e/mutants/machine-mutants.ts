@@ -19,7 +19,7 @@ export const machineMutants: Readonly<Record<string, Mutant>> = {
     description: 'the old version passes its test although the machine has gone down with it too',
     edits: [
       [stops, '(isTesting && hasGoneDown)', 'false'],
-      [suspicion, ' && healthPeriod?.isWorking === true', '']
+      [suspicion, "healthPeriod?.isWorking === true ? 'works'", "true ? 'works'"]
     ],
     search: 'machines'
   }

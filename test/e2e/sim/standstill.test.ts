@@ -1,7 +1,8 @@
 /** A chain that stands still on all nodes, on members that run the real analysis and protocol. */
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import { standstillRows, standstillTestRows } from '../../../lib/core/blame/standstill-rows.ts'
+import { attemptRows } from '../../../lib/core/blame/attempt-rows.ts'
+import { standstillRows } from '../../../lib/core/blame/standstill-rows.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
 import {
   declaredProblem,
@@ -163,8 +164,8 @@ const situations: Readonly<Record<string, readonly [string, () => Promise<string
     'measuring 1 blocks',
     () => stateAt(60, { ...castsNoVote(), canRollBack: false })
   ],
-  'standstill-returned': ['halted 1 2', () => outcome(fleetOf(castsNoVote()))],
-  'standstill-ended': ['completed 3 1', () => outcome(fleetOf(pausing([[0, 8]])))],
+  'failure-returned': ['halted 1 2', () => outcome(fleetOf(castsNoVote()))],
+  'second-attempt': ['completed 3 1', () => outcome(fleetOf(pausing([[0, 8]])))],
   'standstill-ended-late': [
     'completed 3 2',
     () =>
@@ -180,18 +181,19 @@ const situations: Readonly<Record<string, readonly [string, () => Promise<string
   ],
   'standstill-outlasted-rollout': ['new', completedDuringTest],
   'standstill-on-both': ['outage 1 blocks', () => stateAt(100, pausing([[0, 200]]))],
-  'standstill-under-test': ['verifying 1 blocks', () => stateAt(15, pausing([[0, 200]]))]
+  'old-version-under-test': ['verifying 1 blocks', () => stateAt(15, pausing([[0, 200]]))]
 }
 
 test('each row decides its situation, and a fault planted in it changes the result', async (t) => {
-  for (const row of [...standstillRows, ...standstillTestRows]) {
+  const testRows = attemptRows.filter(({ name }) => name in situations)
+  for (const row of [...standstillRows, ...testRows]) {
     const { name, action, fault } = row
     const [expected, play] = situations[name]!
     t.is(await play(), expected, name)
     const planted = { 'test-previous': 'continue', retry: 'wait', 'roll-back': 'wait' }[
       action as string
     ]
-    const isTest = standstillTestRows.some((one) => one === row)
+    const isTest = testRows.some((one) => one === row)
     Object.assign(row, {
       action: planted ?? (isTest ? 'retry' : 'test-previous'),
       fault: 'unknown'

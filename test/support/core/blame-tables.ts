@@ -1,14 +1,11 @@
 /** All parts of the table of blame, and the relations between their rows. */
 import { analysisRows } from '../../../lib/core/blame/analysis-rows.ts'
+import { attemptRows } from '../../../lib/core/blame/attempt-rows.ts'
 import { machineRows } from '../../../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../../../lib/core/blame/other-rows.ts'
 import { processRows } from '../../../lib/core/blame/process-rows.ts'
 import { releaseCommandRows } from '../../../lib/core/blame/release-command-rows.ts'
-import {
-  missingRiseRows,
-  standstillRows,
-  standstillTestRows
-} from '../../../lib/core/blame/standstill-rows.ts'
+import { missingRiseRows, standstillRows } from '../../../lib/core/blame/standstill-rows.ts'
 
 export interface Row {
   readonly name: string
@@ -21,7 +18,7 @@ export const tables: readonly (readonly Row[])[] = [
   machineRows,
   analysisRows,
   standstillRows,
-  standstillTestRows,
+  attemptRows,
   missingRiseRows,
   releaseCommandRows,
   ...Object.values(otherRows)

@@ -3,7 +3,6 @@
  * `maxUnavailable`, such a failure is therefore held: the process keeps running, and nothing is
  * reported, until the group's answers show whose fault it is. `guard/outage.ts` has that rule.
  */
-import type { ProcessRow } from '../../blame/process-rows.ts'
 import type { Reason } from '../failure-reasons.ts'
 import { mainProcessState } from '../guard/app-state.ts'
 import { heldReason, runsOutageFix } from '../guard/member-failure.ts'
@@ -11,14 +10,14 @@ import type { CutoverState } from '../state.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { beginRollback } from './rollback.ts'
-import { blameFailure, isProcessFailure, signalOf } from '../failure-blame.ts'
+import { blameFailure, isProcessFailure, signalOf, type FailureRow } from '../failure-blame.ts'
 
 /** Asks the table about a failure of the web process in its trial, and carries out the answer. */
 export function failTrial(step: StepBuilder, reason: Reason): void {
   followInTrial(step, blameFailure(step.state, { tag: 'trial-failure', reason }), reason)
 }
 
-export function followInTrial(step: StepBuilder, row: ProcessRow, reason: Reason): void {
+export function followInTrial(step: StepBuilder, row: FailureRow, reason: Reason): void {
   if (row.action !== 'wait') return endTrial(step, row, reason)
   step.follow(row)
   if (row.isHeld !== true) return
@@ -27,7 +26,7 @@ export function followInTrial(step: StepBuilder, row: ProcessRow, reason: Reason
 }
 
 /** A reason that names its own cause needs no test of the old version, so no row is logged for it. */
-function endTrial(step: StepBuilder, row: ProcessRow, reason: Reason): void {
+function endTrial(step: StepBuilder, row: FailureRow, reason: Reason): void {
   beginRollback(step, 'rollBackOnFailure', reason, isProcessFailure(reason) ? row : undefined)
 }
 
@@ -40,7 +39,7 @@ export function resetStartCount(step: StepBuilder): void {
 }
 
 /** The row that ends the trial after a held failure. Null unless the group's answers allow that. */
-export function heldTrialVerdict(state: CutoverState): ProcessRow | null {
+export function heldTrialVerdict(state: CutoverState): FailureRow | null {
   if (heldReason(state) === null) return null
   const hasCrashed =
     versionHealth(state).status === 'crashing' && mainProcessState(state) !== 'unready'

@@ -5,15 +5,21 @@
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
+import {
+  countedAttempts,
+  isLastAttempt,
+  judgeAttempt,
+  nextAttempt,
+  noAttempts
+} from '../../blame/attempts.ts'
 import { findRow } from '../../blame/blame.ts'
-import { machineRows, type MachineRow } from '../../blame/machine-rows.ts'
 import { oldVersionBackRows } from '../../blame/other-rows.ts'
 import { mainProcess } from '../../records/ota-json/process-names.ts'
 import {
-  attemptsMax,
   blameFailure,
   followsBoot,
   isProcessFailure,
+  judgeFailure,
   mayHaveBrokenOld,
   signalOf,
   whereItWorked
@@ -39,7 +45,7 @@ const afterMigrationMs = MINUTE
 /** An app can also migrate at its start. But the release may be causing the outage, so it waits longer. */
 const outageBackoff = { leastMs: 10 * MINUTE, mostMs: 2 * HOUR }
 /** The machine must stay up far longer with the old version, since a bad power supply fails at random. */
-const machineTest = { leastMs: 2 * MINUTE, margin: 4, leadMin: -3 }
+const machineTest = { leastMs: 2 * MINUTE, margin: 4 }
 
 /** Records how a release has failed, while its process is still known. */
 export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void {
@@ -61,7 +67,8 @@ export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void 
     signalOf(reason) === 'exit' || reason === 'crash-loop'
       ? observationMs.afterExit
       : observationMs.afterProbe
-  const earlier = state.failedAttempt?.release === release ? state.failedAttempt.attempts : 0
+  const earlier =
+    state.failedAttempt?.release === release ? state.failedAttempt.attempts : noAttempts
   endCheck(step, {
     release,
     reason,
@@ -69,7 +76,7 @@ export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void 
     verdicts,
     isRollbackOver: false,
     followsBoot: op.state === 'trial' && followsBoot(state, nowMs),
-    attempts: earlier + 1,
+    attempts: nextAttempt(earlier),
     observeMs: Math.min(observationMs.most, leastMs + Math.ceil(runMargin * runMs)),
     ageMs: isInstalled ? nowMs - (state.healthPeriod?.installedMs ?? nowMs) : 0
   })
@@ -79,7 +86,12 @@ export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void 
 export function machineAttempt(test: Pick<MachineTest, 'release' | 'longestMs'>): FailedAttempt {
   const { release, longestMs: ageMs } = test
   const observeMs = Math.max(machineTest.leastMs, machineTest.margin * ageMs)
-  const facts = { process: 'web', isRollbackOver: true, followsBoot: true, attempts: 0 } as const
+  const facts = {
+    process: 'web',
+    isRollbackOver: true,
+    followsBoot: true,
+    attempts: noAttempts
+  } as const
   return { release, reason: 'machine-down', ...facts, observeMs, ageMs, verdicts: null }
 }
 
@@ -162,7 +174,9 @@ export function suspicionDeadlineMs(state: CutoverState): number | null {
   if (check !== null) {
     if (period?.isWorking === true) return Math.max(check.sinceMs, period.sinceMs) + observeMs
     if (mayHaveBrokenOld(state, release)) return check.sinceMs + afterMigrationMs
-    return reason === 'baseline-bad' ? null : check.sinceMs + backoffMs(attempts, outageBackoff)
+    return reason === 'baseline-bad'
+      ? null
+      : check.sinceMs + backoffMs(countedAttempts(attempts), outageBackoff)
   }
   if (period?.release !== release || !period.isWorking || op?.state === 'back' || ageMs === 0)
     return null
@@ -173,25 +187,22 @@ export function suspicionDeadlineMs(state: CutoverState): number | null {
 export function onSuspicionDeadline(step: StepBuilder): void {
   const { failedAttempt: attempt, lastOp, op, healthPeriod } = step.state
   if (attempt === null) return
-  const { release, reason, verdicts, attempts } = attempt
+  const { release, reason, verdicts } = attempt
   const check = oldVersionCheckOf(step.state)
   allowRetry(step, attempt)
   if (check === null) return
   if (reason === 'baseline-bad') {
     // The release was quarantined because the old version was failing, and that has ended.
-    if (attempts < attemptsMax) step.lines(lifted(step.state, release, 'host', 'retry'))
+    if (!isLastAttempt(attempt.attempts)) step.lines(lifted(step.state, release, 'host', 'retry'))
     return
   }
   const hasFailed = check.hasOldVersionFailed || healthPeriod?.isWorking !== true
   const seen = { tag: 'old-version-observed', failure: attempt, hasFailed } as const
-  const row =
-    reason === 'machine-down' ? judgeMachine(step, release) : blameFailure(step.state, seen)
+  const { row, attempts } =
+    reason === 'machine-down' ? judgeMachine(step, release) : judgeFailure(step.state, seen)
   const { action, fault } = step.follow(row, release)
   if (action === 'retry') {
-    // The frequent retries within one outage do not use up the release's attempts.
-    const isSameOutage = healthPeriod?.isWorking !== true && mayHaveBrokenOld(step.state, release)
-    if (isSameOutage) allowRetry(step, { ...attempt, attempts: Math.max(1, attempts - 1) })
-    if (fault === 'outage') return
+    if (fault === 'outage') return allowRetry(step, { ...attempt, attempts })
     // Without a sign of an outage, the next attempt is in doubt until it has outlived this one.
     step.set({ failedAttempt: attempt })
     if (!attempt.followsBoot) step.line(firstFailureLine(release, reason))
@@ -207,13 +218,15 @@ export function onSuspicionDeadline(step: StepBuilder): void {
 }
 
 /** Only the machine is judged, so an old version that has exited for a late service still passes. */
-function judgeMachine(step: StepBuilder, release: string): MachineRow {
+function judgeMachine(step: StepBuilder, release: string): ReturnType<typeof judgeFailure> {
   const { machineTest: test, healthPeriod } = step.state
   const { lead = 0, hasGoneDown = false, longestMs = soonMs } = test ?? {}
-  const works = !hasGoneDown && healthPeriod?.isWorking === true
-  const next = Math.max(machineTest.leadMin, lead + Number(works) - Number(hasGoneDown))
-  step.set({ machineTest: { release, longestMs, lead: next, hasGoneDown: false } })
-  return findRow(machineRows, { oldVersion: works ? 'works' : 'fails', isRepeat: lead > 0 })
+  const whileUp = healthPeriod?.isWorking === true ? 'works' : 'unclear'
+  const seen = { signal: 'machine-down', oldVersion: hasGoneDown ? 'fails' : whileUp } as const
+  const judged = judgeAttempt({ ...noAttempts, confirmations: lead }, seen)
+  const { confirmations } = judged.attempts
+  step.set({ machineTest: { release, longestMs, lead: confirmations, hasGoneDown: false } })
+  return judged
 }
 
 /** The failure whose cause is open, until a second attempt has outlived the first. */

@@ -53,7 +53,7 @@ export function recoverStops(step: StepBuilder, record: RunRecord, stop: LastSto
 /** The machine has gone down in three pre-install checks, so the installed version runs alone. */
 export function testAfterChecks(step: StepBuilder, { release }: Op, last: RunRecord | null): void {
   const longestMs = Math.min(soonMs, last === null ? soonMs : nextWriteMs(last))
-  step.follow(findRow(machineRows, { oldVersion: 'untested', isRepeat: false }), release)
+  step.follow(findRow(machineRows, { oldVersion: 'untested' }), release)
   step.drop('checksInterrupted', 'suspected-failure')
   checkOldVersion(step, machineAttempt(beginTest(step, { release, longestMs })))
 }
@@ -65,9 +65,7 @@ export function onMachineTest(step: StepBuilder): boolean {
   step.set({ isMachineTestDue: false, restartAt: restartAt && step.nowMs })
   if (stops === null || stops.release !== pointer?.release) return true
   if (stops.isInOutage) {
-    const { action } = step.follow(
-      findRow(machineRows, { oldVersion: 'in-outage', isRepeat: false })
-    )
+    const { action } = step.follow(findRow(machineRows, { oldVersion: 'in-outage' }))
     if (action === 'wait') return true
   }
   const canLeave = canTestOldVersion(step.state)
@@ -78,7 +76,7 @@ export function onMachineTest(step: StepBuilder): boolean {
   }
   const isTested = canLeave || (isBackOnRelease(step.state) && switchNow(step))
   const oldVersion = isTested ? 'untested' : 'untestable'
-  const row = step.follow(findRow(machineRows, { oldVersion, isRepeat: false }), stops.release)
+  const row = step.follow(findRow(machineRows, { oldVersion }), stops.release)
   if (row.action === 'wait') return true
   beginTest(step, stops)
   if (op?.state === 'trial') beginRollback(step, 'rollBackOnFailure', 'machine-down')

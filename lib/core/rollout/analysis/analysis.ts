@@ -1,4 +1,5 @@
 /** The state of one node's canary analysis of one release. */
+import type { Attempts } from '../../blame/attempts.ts'
 import type { DeclaredChecks } from './declared/checks.ts'
 import type { OutputCheck } from './error-output.ts'
 import type { ActivityCheck } from './idle-workers.ts'
@@ -58,14 +59,9 @@ export interface ReplacedVersion {
   readonly drop: Tally
 }
 
-export interface Analysis extends Precedent {
+export interface Analysis extends Precedent, Attempts {
   readonly state: AnalysisState
   readonly method: 'baseline' | 'split'
-  readonly attempt: number
-  /** The earlier attempts that do not count towards the limit: see `retryAtOnce`. */
-  readonly uncountedAttempts: number
-  /** Consecutive regressions that did not affect the old version. */
-  readonly confirmations: number
   /** The observed time in this state. Clock changes and daemon downtime do not count. */
   readonly elapsedMs: number
   /** The `elapsedMs` at which the warm-up ended; null until then. */

@@ -2,16 +2,16 @@
  * Follows a regression until it is attributed. It tells the table of blame how the old version
  * fares, and carries out the answer.
  */
-import { analysisRows, type AnalysisFacts, type AnalysisRow } from '../../blame/analysis-rows.ts'
+import { attemptRows, type AttemptRow } from '../../blame/attempt-rows.ts'
+import { judgeAttempt, withoutCounting, type OldVersionTest } from '../../blame/attempts.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, type Analysis } from './analysis.ts'
-import { blameFor, blameSignalOf, type AnalysisContext } from './finding.ts'
+import { blameFor, blameSignalOf, isIgnored, type AnalysisContext } from './finding.ts'
 import { compareWithBaseline, isMeasurable } from './measuring.ts'
 
 /** Whether the version that serves shows the regression; null while that is unknown. */
 export type Recovery = 'recovered' | 'affected' | null
 
-export const attemptsMax = 5
 /** The node waits this many periods for the old version to recover. */
 const outagePeriods = 4
 /** If the versions take turns instead, this many attempts last at least as long. */
@@ -21,14 +21,6 @@ export const alternatingRow = 'migration-or-outage'
 const byCommand = 'command'
 /** The old version serves for this many more windows once it is known to fail. */
 const turnWindows = 2
-
-export function countedAttempts({ attempt, uncountedAttempts }: Analysis): number {
-  return attempt - uncountedAttempts
-}
-
-export function isLastAttempt(analysis: Analysis): boolean {
-  return countedAttempts(analysis) >= attemptsMax
-}
 
 /** Names the row that answers a regression which a check has just found. */
 export function withFirstAnswer(analysis: Analysis, context: AnalysisContext): Analysis {
@@ -43,14 +35,18 @@ export function awaitsOldVersion({ state }: Analysis): boolean {
 }
 
 /** Ends that wait without a result, so the attempt does not count towards the limit. */
-export function retryAtOnce(analysis: Analysis, decidedBy = byCommand): Analysis {
-  const uncountedAttempts = analysis.uncountedAttempts + 1
-  return { ...enter(analysis, 'retrying'), uncountedAttempts, decidedBy }
+export function retryAtOnce(analysis: Analysis): Analysis {
+  return { ...enter(withoutCounting(analysis), 'retrying'), decidedBy: byCommand }
 }
 
 /** Whether the next attempt is compared with the old version as it is now. */
-export function hasNewBaseline({ decidedBy }: Analysis): boolean {
-  return analysisRows.some(({ name, action }) => name === decidedBy && action === 'new-baseline')
+export function hasNewBaseline(analysis: Analysis): boolean {
+  return actionOf(analysis) === 'new-baseline'
+}
+
+/** What the table has answered to the last test of the old version. */
+export function actionOf({ decidedBy }: Analysis): AttemptRow['action'] | undefined {
+  return attemptRows.find(({ name }) => name === decidedBy)?.action
 }
 
 /** Call it after each window. Ends the wait in an outage, or gives the new version its turn. */
@@ -66,12 +62,9 @@ export function followOutage(
   if (isTimed && elapsedMs >= outagePeriods * settings.periodMs)
     return endWait(analysis, settings, context)
   const oldVersion = verification?.isAmbiguous === true ? 'unclear' : 'fails'
-  const seen = { of: 'ongoing-outage', oldVersion, isLastAttempt: isLastAttempt(analysis) } as const
-  const { name, action } = blameFor(blameSignalOf(analysis), seen, context)
-  if (action !== 'retry') return analysis
-  return attempt % attemptsPerOutage === 0
-    ? endWait(analysis, settings, context)
-    : retryAtOnce(analysis, name)
+  const next = judge(analysis, { oldVersion, hasHadTurn: true }, context)
+  if (next.state === 'outage') return analysis
+  return attempt % attemptsPerOutage === 0 ? endWait(analysis, settings, context) : next
 }
 
 /** Whether the next attempt begins although the old version has not recovered. */
@@ -82,7 +75,7 @@ export function retriesDuringOutage({ state, decidedBy }: Analysis): boolean {
 /** Call when the old version serves again after state `regressed`. */
 export function afterRollback(analysis: Analysis, context: AnalysisContext): Analysis {
   // A split has already shown that the old version was unaffected.
-  if (analysis.method === 'split') return confirm(analysis, context)
+  if (analysis.method === 'split') return judge(analysis, { oldVersion: 'works' }, context)
   const verification = analysis.verification && { ...analysis.verification, waitMs: 0 }
   return { ...enter(analysis, 'verifying'), verification }
 }
@@ -94,68 +87,53 @@ export function attribute(
   settings: AnalysisSettings,
   context: AnalysisContext
 ): Analysis {
-  const { state, elapsedMs } = analysis
-  if (state === 'verifying') {
-    if (recovery === 'recovered') return confirm(analysis, context)
-    if (recovery === 'affected')
-      return applyBlame({ ...analysis, confirmations: 0 }, context, 'fails')
-    return elapsedMs < settings.periodMs
-      ? analysis
-      : applyBlame(analysis, context, 'unclear', 'lasting')
-  }
-  return recovery === 'recovered' ? applyBlame(analysis, context, 'fails', 'ended') : analysis
-}
-
-function predatesRelease({ signal, earlierFaults }: Analysis): boolean {
-  return signal !== null && earlierFaults.includes(signal)
+  if (analysis.state !== 'verifying')
+    return recovery === 'recovered'
+      ? judge(analysis, { oldVersion: 'fails', course: 'ended' }, context)
+      : analysis
+  if (recovery !== null)
+    return judge(analysis, { oldVersion: recovery === 'recovered' ? 'works' : 'fails' }, context)
+  return analysis.elapsedMs < settings.periodMs
+    ? analysis
+    : judge(analysis, { oldVersion: 'unclear', course: 'lasting' }, context)
 }
 
 /** The old version has not recovered in the time that it was given. */
 function endWait(before: Analysis, settings: AnalysisSettings, context: AnalysisContext): Analysis {
   const { control } = before
-  const seen = {
-    of: 'lasting-outage',
-    isLastAttempt: isLastAttempt(before),
-    predatesRelease: predatesRelease(before)
-  } as const
-  const row = blameFor(blameSignalOf(before), seen, context)
+  const next = judge(before, { oldVersion: 'fails', course: 'lasting' }, context)
   // Output that never ends is no noise of a start, which the next attempt might repeat.
   const outputs = before.outputs.map((check) => ({ ...check, noisyStart: null }))
-  if (row.action !== 'new-baseline') return carryOut({ ...before, outputs }, row)
+  if (!hasNewBaseline(next)) return { ...next, outputs }
   const baseline = isMeasurable(control, settings) ? control : before.baseline
-  return carryOut({ ...before, baseline, outputs: [] }, row)
+  return { ...next, baseline, outputs: [] }
 }
 
-function confirm(analysis: Analysis, context: AnalysisContext): Analysis {
-  const { confirmations } = analysis
-  const symptom = confirmations > 0 ? 'returned' : 'present'
-  return applyBlame({ ...analysis, confirmations: confirmations + 1 }, context, 'works', symptom)
-}
-
-/** Carries out the table's answer on a node that has rolled back. */
-export function applyBlame(
+/** Tells the procedure what a check has seen of the old version, and carries out its answer. */
+export function judge(
   before: Analysis,
-  context: AnalysisContext,
-  oldVersion: AnalysisFacts['oldVersion'],
-  symptom: AnalysisFacts['symptom'] = 'present'
+  test: Pick<OldVersionTest, 'oldVersion'> & Partial<OldVersionTest>,
+  context: AnalysisContext
 ): Analysis {
-  const seen = {
-    of: 'old-version',
-    oldVersion,
-    symptom,
-    isLastAttempt: isLastAttempt(before),
-    // A later attempt has already been compared with the old version in that incident.
-    predatesRelease: before.attempt === 1 && predatesRelease(before)
-  } as const
-  return carryOut(before, blameFor(blameSignalOf(before), seen, context))
+  const signal = blameSignalOf(before)
+  const { row, attempts } = judgeAttempt(before, {
+    signal,
+    isOfVariables: context.isOfVariables === true,
+    mayHaveBrokenOld: context.hasReleaseCommand,
+    predatesRelease: before.earlierFaults.includes(before.signal ?? ''),
+    isWidened: context.isWidened,
+    isCompleted: context.isCompleted,
+    isWaived: isIgnored(signal, context),
+    ...test
+  })
+  const state = stateAfter(row, before.state)
+  return { ...(state === before.state ? attempts : enter(attempts, state)), decidedBy: row.name }
 }
 
-export function carryOut(before: Analysis, { name, action, fault }: AnalysisRow): Analysis {
-  const analysis = { ...before, decidedBy: name }
-  if (fault === 'release') return enter(analysis, 'failed')
-  if (action === 'roll-back') return enter(analysis, 'inconclusive')
-  if (action !== 'wait') return enter(analysis, 'retrying')
-  return analysis.state === 'outage' ? analysis : enter(analysis, 'outage')
+function stateAfter({ action, fault }: AttemptRow, state: Analysis['state']): Analysis['state'] {
+  if (action === 'roll-back') return fault === 'release' ? 'failed' : 'inconclusive'
+  if (action !== 'wait') return 'retrying'
+  return fault === 'outage' ? 'outage' : state
 }
 
 /**

@@ -5,6 +5,7 @@
 import { memoize } from '../../base/memoize.ts'
 import { cached } from '../../base/once.ts'
 import { MINUTE } from '../../base/units.ts'
+import { countedAttempts, nextAttempt, noAttempts } from '../../blame/attempts.ts'
 import { unmatchedRoute } from '../../records/measurement.ts'
 import {
   asksAboutRegression,
@@ -23,12 +24,11 @@ import {
 import { recordActivities, type Activities } from './activity.ts'
 import {
   afterRollback,
-  applyBlame,
   attribute,
   attributeWithoutRollback,
-  countedAttempts,
   followOutage,
   hasNewBaseline,
+  judge,
   withFirstAnswer
 } from './attribution.ts'
 import { recordSample, samplesOf, surveyOf, withoutLaterRoutes } from './baseline.ts'
@@ -406,12 +406,8 @@ function verifyOldVersion(
   if (failure === null) return attribute(analysis, 'recovered', settings, context)
   if (before.state === 'verifying') return attribute(analysis, 'affected', settings, context)
   const isLasting = before.elapsedMs >= verifyOutageMs(analysis, settings)
-  return applyBlame(
-    analysis,
-    context,
-    isAmbiguous ? 'unclear' : 'fails',
-    isLasting ? 'lasting' : 'present'
-  )
+  const oldVersion = isAmbiguous ? 'unclear' : 'fails'
+  return judge(analysis, { oldVersion, course: isLasting ? 'lasting' : 'present' }, context)
 }
 
 /**
@@ -468,8 +464,7 @@ export function beginAnalysis(
   const analysis: Analysis = {
     state: 'measuring',
     method: 'split',
-    attempt: isContinued ? previous.attempt + 1 : 1,
-    uncountedAttempts: isContinued ? previous.uncountedAttempts : 0,
+    ...nextAttempt(isContinued ? previous : noAttempts),
     confirmations: retried?.confirmations ?? 0,
     isFirstStage,
     isFirstNode,

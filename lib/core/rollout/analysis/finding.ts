@@ -6,6 +6,7 @@ import {
   type AnalysisRow,
   type BlameSignal
 } from '../../blame/analysis-rows.ts'
+import type { AttemptFacts } from '../../blame/attempt-rows.ts'
 import { findRow } from '../../blame/blame.ts'
 import type { QuotedErrors } from '../../records/measurement.ts'
 import { holdOf, type Analysis } from './analysis.ts'
@@ -16,10 +17,11 @@ import { requestSignalKind } from './signal.ts'
 import { verifySignal } from './verification.ts'
 
 /** What the caller knows besides its measurements. */
-export interface AnalysisContext extends Pick<
-  AnalysisFacts,
-  'isHotfix' | 'isRollback' | 'hasReleaseCommand' | 'isWidened'
-> {
+export interface AnalysisContext
+  extends Pick<AnalysisFacts, 'isHotfix' | 'isRollback'>, Pick<AttemptFacts, 'isWidened'> {
+  /** The release has a release command, which may have changed a database that both versions use. */
+  readonly hasReleaseCommand: boolean
+  readonly isOfVariables?: boolean
   readonly canRollBack: boolean
   /** Whether the members have completed the release's rollout. */
   readonly isCompleted: boolean
@@ -72,19 +74,8 @@ export type Observation =
   | { readonly of: 'old-nodes-too' }
   /** In a follower's declared readings, which it cannot compare with those of members. */
   | { readonly of: 'follower' }
-  /** The node has rolled back, and has checked the old version. */
-  | ({ readonly of: 'old-version' } & Pick<
-      AnalysisFacts,
-      'oldVersion' | 'symptom' | 'isLastAttempt' | 'predatesRelease'
-    >)
-  /** The old version still fails, after its turn. */
-  | ({ readonly of: 'ongoing-outage' } & Pick<AnalysisFacts, 'oldVersion' | 'isLastAttempt'>)
-  /** It has failed a declared check for a whole period. */
-  | ({ readonly of: 'declared-outage' } & Pick<AnalysisFacts, 'isLastAttempt'>)
-  /** The old version has not recovered in the time that it was given. */
-  | ({ readonly of: 'lasting-outage' } & Pick<AnalysisFacts, 'isLastAttempt' | 'predatesRelease'>)
   /** With new variables, which are judged only once the finding has lasted. */
-  | ({ readonly of: 'variables' } & Pick<AnalysisFacts, 'oldVersion'>)
+  | { readonly of: 'variables' }
 
 /** The row of the table of blame that decides about a finding. */
 export function blameFor(
@@ -100,25 +91,16 @@ function analysisFacts(
   seen: Observation,
   context: AnalysisContext
 ): AnalysisFacts {
-  const { canRollBack, isCompleted, accepted, isHotfix, isRollback, hasReleaseCommand } = context
+  const { canRollBack, isCompleted, accepted, isHotfix, isRollback } = context
   const untested = canRollBack && seen.of !== 'kept-version' ? 'untested' : 'untestable'
-  const isLongOutage = seen.of === 'lasting-outage' || seen.of === 'declared-outage'
-  const isShared = isLongOutage || seen.of === 'old-nodes-too'
-  const isLasting = isLongOutage || seen.of === 'variables'
   return {
     signal,
     change: seen.of === 'variables' ? 'variables' : 'release',
-    oldVersion: 'oldVersion' in seen ? seen.oldVersion : isShared ? 'fails' : untested,
-    symptom: 'symptom' in seen ? seen.symptom : isLasting ? 'lasting' : 'present',
-    isLastAttempt: 'isLastAttempt' in seen && seen.isLastAttempt,
-    hasHadTurn: seen.of === 'ongoing-outage',
-    isDeclared: seen.of === 'declared-outage',
-    predatesRelease: 'predatesRelease' in seen && seen.predatesRelease,
+    oldVersion: seen.of === 'old-nodes-too' ? 'fails' : untested,
+    symptom: 'symptom' in seen ? seen.symptom : seen.of === 'variables' ? 'lasting' : 'present',
     isOldVersionNoBetter: context.isOldVersionNoBetter === true,
-    isWidened: context.isWidened,
     isHotfix,
     isRollback,
-    hasReleaseCommand,
     isUnconfirmedOnFollower: seen.of === 'follower' && isCompleted,
     hasOldWorker: seen.of === 'beside-old-worker',
     isWaived: accepted.includes(signal)

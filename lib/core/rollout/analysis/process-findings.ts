@@ -3,9 +3,10 @@
  * blame answers to their findings.
  */
 import { guessedSignals, type BlameSignal, type AnalysisFacts } from '../../blame/analysis-rows.ts'
+import { attemptsMax, countedAttempts } from '../../blame/attempts.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, hasPassed, regress, type Analysis } from './analysis.ts'
-import { applyBlame, attemptsMax, attribute, countedAttempts } from './attribution.ts'
+import { attribute, judge } from './attribution.ts'
 import {
   checkOutputRecovery,
   describeOutputRise,
@@ -240,7 +241,7 @@ function attributeOutput(
     recent: check.durationMs === 0 ? emptySample : recent
   }
   if (recovery === 'recovered' && !isUnclear && isLateRecovery(analysis, settings))
-    return applyBlame(analysis, context, 'unclear', 'ended')
+    return judge(analysis, { oldVersion: 'unclear', course: 'ended' }, context)
   return attribute(analysis, isUnclear ? null : recovery, settings, context)
 }
 

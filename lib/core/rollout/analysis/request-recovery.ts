@@ -1,7 +1,8 @@
 /** Tells whether a regression in requests or in a named metric is still there. */
+import { isLastAttempt } from '../../blame/attempts.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis, AnalysisWindow } from './analysis.ts'
-import { attribute, attributeWithoutRollback, isLastAttempt, type Recovery } from './attribution.ts'
+import { attribute, attributeWithoutRollback, type Recovery } from './attribution.ts'
 import type { AnalysisContext } from './finding.ts'
 import { addSamples, emptySample, type Sample } from './sample.ts'
 import { isClearlyBeyond, type Observation } from './sequential-test.ts'

@@ -14,6 +14,7 @@ const ordinary: Facts = {
   process: 'web',
   stage: 'rolling-out',
   symptom: 'present',
+  course: 'present',
   hasWorked: 'nowhere',
   group: 'none',
   canRollBack: true,
@@ -28,22 +29,7 @@ const usedUp = [{ hasRetriesLeft: false }, 'release-command-failed'] as const
 
 /** For each row: a change of its facts, and the row that then answers. */
 const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>> = {
-  'old-may-be-migrated': [[{ mayHaveBrokenOld: false }, 'start-after-outage']],
-  'outage-at-every-attempt': [
-    [{ isLastAttempt: false }, 'start-after-outage'],
-    [{ hasWorked: 'elsewhere' }, 'both-keep-failing']
-  ],
-  'both-keep-failing': [[{ symptom: 'lasting', isLastAttempt: false }, 'start-after-outage']],
-  'attempt-after-boot': [[{ followsBoot: false }, 'only-new-fails']],
   'no-test-after-boot': [[{ followsBoot: false }, 'brief-crashes-without-rollback']],
-  'second-start': [
-    [{ symptom: 'returned' }, 'only-new-fails'],
-    [{ hasWorked: 'nowhere' }, 'only-new-fails']
-  ],
-  'second-start-after-outage': [
-    [{ symptom: 'returned' }, 'only-new-fails'],
-    [{ followsOutage: false }, 'only-new-fails']
-  ],
   'first-install-failed': [[{ isFirstInstall: false }, 'brief-crashes-without-rollback']],
   'no-way-to-test': [
     [{ symptom: 'returned' }, 'fails-without-rollback'],
@@ -99,19 +85,7 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
   accepted: [[{ signal: 'error-lines', isWaived: false }, 'regression']],
   'lost-with-rollback': [[{ isRollback: false }, 'guess']],
   'variables-regressed': [[{ change: 'release' }, 'regression']],
-  'variables-stopped-jobs': [[{ change: 'release' }, 'second-attempt']],
-  'migration-or-outage': [
-    [{ signal: 'requests', hasReleaseCommand: false }, 'both-measure-worse'],
-    [{ signal: 'requests', hasHadTurn: false }, 'both-measure-worse']
-  ],
-  'incident-before-release': [[{ predatesRelease: false }, 'both-measure-worse']],
   'old-version-no-better': [[{ signal: 'requests', isOldVersionNoBetter: false }, 'regression']],
-  'readings-changed': [[{ signal: 'metric', isDeclared: false }, 'attempt-after-outage']],
-  'change-after-widening': [
-    [{ signal: 'verify' }, 'attempt-after-outage'],
-    [{ isWidened: false }, 'attempt-after-outage']
-  ],
-  'verify-never-passed': [[{ symptom: 'lasting', isLastAttempt: false }, 'attempt-after-outage']],
   'follower-readings': [[{ isUnconfirmedOnFollower: false }, 'regression']],
   'old-worker-running': [[{ hasOldWorker: false }, 'regression']],
   'finding-in-rollback': [[{ signal: 'requests', isRollback: false }, 'regression']],
@@ -123,6 +97,34 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
   'rise-awaited': [{ began: 'before-upgrades' }, { rollout: 'widened' }, { isExempt: true }].map(
     (change) => [change, 'rise-not-awaited']
   ),
+
+  'accepted-after-rollback': [[{ isWaived: false }, 'old-version-under-test']],
+  'variables-refused': [[{ isOfVariables: false }, 'second-attempt']],
+  'attempt-after-boot': [[{ followsBoot: false }, 'second-attempt']],
+  'only-new-fails': [
+    [{ hasWorkedNowhere: false }, 'second-attempt'],
+    [{ isFirstAttempt: false }, 'second-attempt']
+  ],
+  'machine-down-with-both': [[{ signal: 'process' }, 'both-fail']],
+  'migration-or-outage': [
+    [{ mayHaveBrokenOld: false }, 'both-fail'],
+    [{ hasHadTurn: false }, 'both-fail']
+  ],
+  'incident-before-release': [
+    [{ predatesRelease: false }, 'both-fail'],
+    [{ isFirstAttempt: false }, 'both-fail']
+  ],
+  'readings-changed': [[{ signal: 'metric', isDeclared: false }, 'attempt-after-outage']],
+  'change-before-release': [[{ predatesRelease: false }, 'attempt-after-outage']],
+  'change-after-widening': [
+    [{ signal: 'verify' }, 'attempt-after-outage'],
+    [{ isWidened: false }, 'attempt-after-outage']
+  ],
+  'outage-at-every-attempt': [
+    [{ isLastAttempt: false }, 'attempt-after-outage'],
+    [{ hasWorkedNowhere: false }, 'never-attributed']
+  ],
+  'verify-never-passed': [[{ course: 'lasting', isLastAttempt: false }, 'attempt-after-outage']],
 
   'first-install-collision': [[{ end: 'stopped' }, 'release-command-failed'], usedUp],
   'database-is-ahead': [[{ mayBeBehind: false }, 'release-command-failed']],

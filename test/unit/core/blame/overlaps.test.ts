@@ -8,15 +8,11 @@ import { covers, overlapsOf, pairs, tables } from '../../../support/core/blame-t
 
 /** Each row, and the later rows over which it takes precedence. A table's last row is left out. */
 const permitted: Readonly<Record<string, string>> = {
-  'both-fail': 'both-keep-failing',
-  'old-may-be-migrated': 'both-keep-failing start-after-outage',
-  'outage-at-every-attempt': 'both-keep-failing start-after-outage',
-  'both-keep-failing': 'start-after-outage',
-  'attempt-after-boot': 'second-start second-start-after-outage only-new-fails',
+  'both-fail': 'verify-never-passed never-attributed attempt-after-outage',
+  'outage-at-every-attempt': 'never-attributed',
+  'attempt-after-boot': 'only-new-fails failure-returned second-attempt',
   'no-test-after-boot': `first-install-failed no-way-to-test brief-crashes-without-rollback
     fails-without-rollback`,
-  'second-start': 'second-start-after-outage only-new-fails',
-  'second-start-after-outage': 'only-new-fails',
   'first-install-failed': 'no-way-to-test brief-crashes-without-rollback fails-without-rollback',
   'no-way-to-test': 'brief-crashes-without-rollback fails-without-rollback',
   'brief-crashes-without-rollback': 'fails-without-rollback',
@@ -33,8 +29,8 @@ const permitted: Readonly<Record<string, string>> = {
     unready-member worker-connection-error brief-worker-crashes serving-member still-serving`,
   'connection-error': `node-start outage-fix group-may-be-down group-is-down unready-member
     worker-connection-error brief-worker-crashes serving-member still-serving`,
-  'node-start': `outage-fix group-may-be-down group-is-down unready-member
-    worker-connection-error brief-worker-crashes serving-member recent-crash-loop still-serving`,
+  'node-start': `outage-fix group-may-be-down group-is-down unready-member worker-connection-error
+    brief-worker-crashes serving-member recent-crash-loop still-serving`,
   'outage-fix': `group-may-be-down group-is-down group-down-at-first-install unready-member
     worker-connection-error brief-worker-crashes serving-member recent-crash-loop still-serving`,
   'group-may-be-down': 'worker-connection-error serving-member still-serving',
@@ -45,45 +41,26 @@ const permitted: Readonly<Record<string, string>> = {
   'brief-worker-crashes': 'serving-member recent-crash-loop still-serving',
   'serving-member': 'recent-crash-loop still-serving',
   'recent-crash-loop': 'still-serving',
-  accepted: `lost-with-rollback variables-regressed variables-stopped-jobs regression-returned
-    second-attempt empty-queue migration-or-outage both-measure-worse readings-changed
-    change-before-release change-after-widening verify-never-passed never-attributed
-    attempt-after-outage symptom-ended follower-readings old-worker-running finding-in-rollback
-    resource-use guess-in-hotfix guess output-without-rollback lasting-without-rollback regression
-    old-bug incident-before-release old-version-no-better new-paths-returned
-    new-paths-without-rollback`,
-  'lost-with-rollback': `variables-regressed variables-stopped-jobs regression-returned
-    second-attempt empty-queue migration-or-outage both-measure-worse readings-changed
-    change-before-release change-after-widening never-attributed attempt-after-outage symptom-ended
-    old-worker-running finding-in-rollback guess-in-hotfix guess output-without-rollback
-    lasting-without-rollback regression old-bug old-version-no-better new-paths-returned
-    new-paths-without-rollback`,
-  'variables-regressed': `second-attempt readings-changed change-before-release
-    change-after-widening verify-never-passed never-attributed attempt-after-outage
-    old-worker-running finding-in-rollback guess-in-hotfix output-without-rollback
-    lasting-without-rollback regression old-version-no-better`,
-  'variables-stopped-jobs': `regression-returned second-attempt symptom-ended old-worker-running
-    guess-in-hotfix guess`,
-  'regression-returned': 'second-attempt old-worker-running resource-use guess-in-hotfix',
-  'second-attempt': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
-  'old-bug': 'migration-or-outage both-measure-worse attempt-after-outage',
-  'incident-before-release': `migration-or-outage both-measure-worse never-attributed
-    attempt-after-outage`,
-  'empty-queue': `migration-or-outage both-measure-worse readings-changed change-before-release
-    change-after-widening never-attributed attempt-after-outage symptom-ended old-worker-running
-    guess-in-hotfix guess`,
-  'migration-or-outage': `both-measure-worse never-attributed attempt-after-outage
-    old-worker-running resource-use guess-in-hotfix guess`,
-  'both-measure-worse': `verify-never-passed never-attributed attempt-after-outage
-    old-worker-running resource-use guess-in-hotfix guess`,
-  'readings-changed': `change-before-release change-after-widening attempt-after-outage
-    old-worker-running resource-use guess-in-hotfix`,
-  'change-before-release': 'attempt-after-outage old-worker-running resource-use guess-in-hotfix',
-  'change-after-widening': 'attempt-after-outage old-worker-running resource-use guess-in-hotfix',
-  'verify-never-passed': 'never-attributed attempt-after-outage symptom-ended',
-  'never-attributed': `attempt-after-outage symptom-ended old-worker-running resource-use
-    guess-in-hotfix guess`,
-  'attempt-after-outage': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
+  accepted: `lost-with-rollback variables-regressed symptom-ended follower-readings
+    old-worker-running finding-in-rollback resource-use guess-in-hotfix guess
+    output-without-rollback lasting-without-rollback regression old-version-no-better
+    new-paths-returned new-paths-without-rollback old-nodes-fail-too`,
+  'lost-with-rollback': `variables-regressed symptom-ended old-worker-running finding-in-rollback
+    guess-in-hotfix guess output-without-rollback lasting-without-rollback regression
+    old-version-no-better new-paths-returned new-paths-without-rollback old-nodes-fail-too`,
+  'variables-regressed': `old-worker-running finding-in-rollback guess-in-hotfix
+    output-without-rollback lasting-without-rollback regression old-version-no-better
+    old-nodes-fail-too`,
+  'old-bug': 'migration-or-outage attempt-after-outage both-fail',
+  'incident-before-release': 'migration-or-outage never-attributed attempt-after-outage both-fail',
+  'empty-queue': `migration-or-outage readings-changed change-before-release change-after-widening
+    never-attributed attempt-after-outage both-fail outage-at-every-attempt`,
+  'migration-or-outage': `never-attributed attempt-after-outage both-fail readings-changed
+    change-before-release change-after-widening outage-at-every-attempt`,
+  'readings-changed': 'change-before-release change-after-widening attempt-after-outage',
+  'change-before-release': 'attempt-after-outage change-after-widening',
+  'change-after-widening': 'attempt-after-outage',
+  'verify-never-passed': 'never-attributed',
   'symptom-ended': `old-worker-running finding-in-rollback resource-use guess-in-hotfix
     output-without-rollback regression old-version-no-better new-paths-without-rollback`,
   'follower-readings': 'finding-in-rollback regression old-version-no-better',
@@ -112,7 +89,23 @@ const permitted: Readonly<Record<string, string>> = {
   'outage-fix-exit': 'exit-during-pause crash-loop-in-trial host-fault-at-last-start',
   'start-after-planned-exit': 'starts-used-up',
   'start-after-boot': 'starts-used-up',
-  'start-of-outage-fix': 'starts-used-up'
+  'start-of-outage-fix': 'starts-used-up',
+  'old-nodes-fail-too': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
+  'accepted-after-rollback': `variables-refused attempt-after-boot failure-returned only-new-fails
+    second-attempt machine-down-with-both standstill-ended-late standstill-outlasted-rollout
+    standstill-on-both empty-queue old-bug incident-before-release migration-or-outage both-fail
+    readings-changed change-before-release change-after-widening outage-at-every-attempt
+    verify-never-passed never-attributed attempt-after-outage`,
+  'variables-refused': 'attempt-after-boot failure-returned only-new-fails second-attempt',
+  'only-new-fails': 'second-attempt',
+  'machine-down-with-both': `migration-or-outage both-fail readings-changed change-before-release
+    outage-at-every-attempt never-attributed attempt-after-outage`,
+  'standstill-ended-late': `migration-or-outage outage-at-every-attempt never-attributed
+    attempt-after-outage`,
+  'standstill-outlasted-rollout': `migration-or-outage readings-changed change-before-release
+    never-attributed attempt-after-outage`,
+  'standstill-on-both': `migration-or-outage readings-changed change-before-release
+    never-attributed attempt-after-outage`
 }
 
 test('two rows overlap only where that is permitted', (t) => {

@@ -1,7 +1,8 @@
 /** What the state machine does in each situation of the table, and that a wrong row would show. */
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { processRows, type ProcessRow } from '../../../../lib/core/blame/process-rows.ts'
+import { attemptRows } from '../../../../lib/core/blame/attempt-rows.ts'
+import { processRows } from '../../../../lib/core/blame/process-rows.ts'
 import type { Decision } from '../../../../lib/core/blame/blame.ts'
 import * as otherRows from '../../../../lib/core/blame/other-rows.ts'
 import { isTrafficExcused } from '../../../../lib/core/cutover/edges/late-failure.ts'
@@ -273,24 +274,21 @@ const scenarios: readonly Scenario[] = [
     () => outcome(after(3 * HOUR, retried(breakStarts(fresh(), releaseA, releaseB))))
   ],
   ['outage-at-every-attempt', 'old own', () => outcome(withOutages(5, fresh()))],
-  ['both-keep-failing', 'old host', () => outcome(withOutages(5, workedElsewhere()))],
-  ['start-after-outage', 'new', () => outcome(retried(withOutages(4, fresh())))],
-  ['second-start', 'new', () => outcome(retried(repaired(crash(upgraded(2), releaseB))))],
-  ['second-start', 'old', () => outcome(retried(breakStarts(workedElsewhere(), releaseB)))],
+  ['never-attributed', 'old host', () => outcome(withOutages(5, workedElsewhere()))],
+  ['attempt-after-outage', 'new', () => outcome(retried(withOutages(4, fresh())))],
+  ['second-attempt', 'new', () => outcome(retried(repaired(crash(upgraded(2), releaseB))))],
+  ['second-attempt', 'old', () => outcome(retried(breakStarts(workedElsewhere(), releaseB)))],
+  ['second-attempt', 'old', () => outcome(retried(breakStarts(withOutages(1, fresh()), releaseB)))],
   [
-    'second-start-after-outage',
-    'old',
-    () => outcome(retried(breakStarts(withOutages(1, fresh()), releaseB)))
-  ],
-  [
-    'only-new-fails',
+    'failure-returned',
     'old own',
     () => outcome(retried(retried(breakStarts(withOutages(1, fresh()), releaseB))))
   ],
+  ['only-new-fails', 'old own', () => outcome(retried(breakStarts(fresh(), releaseB)))],
   ['no-way-to-test', 'new', () => outcome(after(HOUR, crash(upgraded(2, oneWay), releaseB)))],
   ['no-way-to-test', null, () => repaired(crash(upgraded(2, oneWay), releaseB)).state.op],
-  ['only-new-fails', 'old own', () => outcome(retried(rebooted(crash(upgraded(2), releaseB))))],
-  ['only-new-fails', 'old own', () => outcome(crash(completed(2), releaseB))],
+  ['failure-returned', 'old own', () => outcome(retried(rebooted(crash(upgraded(2), releaseB))))],
+  ['failure-returned', 'old own', () => outcome(crash(completed(2), releaseB))],
   ['brief-crashes-without-rollback', 'new', () => outcome(migratedInOutage(25 * SECOND))],
   ['brief-crashes-without-rollback', null, () => migratedInOutage(25 * SECOND).state.op],
   ['fails-without-rollback', 'new own', () => outcome(migratedInOutage(80 * SECOND))],
@@ -444,7 +442,7 @@ const scenarios: readonly Scenario[] = [
   ['probe-counts', false, () => isFailureExcused(unhealthy(upgraded(12)).state)],
   ['traffic-while-excused', true, () => ignoresTraffic(unhealthy(completed(), { fault: 'mount' }))],
   [
-    'old-may-be-migrated',
+    'migration-or-outage',
     'old',
     () => {
       const sim = breakStarts(installed(releaseA, { releaseCommand: 'done' }), releaseB)
@@ -495,7 +493,7 @@ test('the node carries out each row of the table', (t) => {
   for (const [row, expected, play] of scenarios) t.is(play(), expected, row)
 })
 
-const wrongAnswers: Readonly<Record<ProcessRow['action'], object>> = {
+const wrongAnswers: Readonly<Record<string, object>> = {
   'roll-back': { action: 'retry', fault: 'outage' },
   'test-previous': { action: 'wait', fault: 'release' },
   retry: { action: 'roll-back', fault: 'release' },
@@ -516,9 +514,10 @@ function isCaught(row: Decision, wrong: object): boolean {
 }
 
 test('a fault planted in any row changes what the node does', (t) => {
-  for (const row of processRows) {
+  const testRows = attemptRows.filter((row) => scenarios.some(([name]) => name === row.name))
+  for (const row of [...processRows, ...testRows]) {
     const isKeptAndBlamed = row.action === 'wait' && row.fault === 'release'
-    t.ok(isCaught(row, wrongAnswers[isKeptAndBlamed ? 'roll-back' : row.action]), row.name)
+    t.ok(isCaught(row, wrongAnswers[isKeptAndBlamed ? 'roll-back' : row.action]!), row.name)
   }
   for (const rows of Object.values<readonly Decision[]>(otherRows)) {
     for (const row of rows) {

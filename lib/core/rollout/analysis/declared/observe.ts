@@ -2,11 +2,10 @@
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { hasPassed, regress, type Analysis } from '../analysis.ts'
 import {
-  applyBlame,
+  actionOf,
   attribute,
   attributeWithoutRollback,
-  carryOut,
-  isLastAttempt,
+  judge,
   withFirstAnswer,
   type Recovery
 } from '../attribution.ts'
@@ -285,7 +284,7 @@ export function attributeDeclared(
   const result = resultOf(declared, before.signal)
   const kind = before.signal === peerSignal ? 'peer-test' : 'metric'
   if (result === 'untested' || result === 'unknown' || isIgnored(kind, context))
-    return applyBlame(analysis, context, 'unclear', 'lasting')
+    return judge(analysis, { oldVersion: 'unclear', course: 'lasting' }, context)
   // A slow chain can take longer than a period to show anything, and its check has a limit of its own.
   if (before.state === 'verifying' && awaitsRise(declared, before.signal))
     return { ...analysis, elapsedMs: before.elapsedMs }
@@ -296,11 +295,14 @@ export function attributeDeclared(
       settings,
       context
     )
-  const seen = { of: 'declared-outage', isLastAttempt: isLastAttempt(analysis) } as const
-  const row = blameFor(kind, seen, context)
-  if (row.action !== 'new-readings') return carryOut(analysis, row)
+  const next = judge(
+    analysis,
+    { oldVersion: 'fails', course: 'lasting', isDeclared: true },
+    context
+  )
+  if (actionOf(next) !== 'new-readings') return next
   const readings = declared.readings.flatMap((check) => withNewUsual(check) ?? [])
-  return carryOut({ ...analysis, declared: { ...declared, readings } }, row)
+  return { ...next, declared: { ...declared, readings } }
 }
 
 type Result = ReadingCheck['state'] | ProgressCheck['state'] | 'untested'

@@ -1,13 +1,10 @@
 /** States a standstill of all nodes in the terms of the table of blame, and carries out the answer. */
 import { MINUTE } from '../../../base/units.ts'
 import { findRow } from '../../../blame/blame.ts'
-import {
-  standstillRows,
-  standstillTestRows,
-  type StandstillFacts
-} from '../../../blame/standstill-rows.ts'
+import { standstillRows, type StandstillFacts } from '../../../blame/standstill-rows.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
-import { enter, regress, type Analysis } from '../analysis.ts'
+import { regress, type Analysis } from '../analysis.ts'
+import { judge } from '../attribution.ts'
 import type { AnalysisContext } from '../finding.ts'
 import { signalOf, startSlack, type DeclaredChecks } from './checks.ts'
 import { wholePauseMs, type ProgressFacts } from './progress-facts.ts'
@@ -131,22 +128,22 @@ function isRetryDue({ hasRisen, ageMs, catchUpMs, spanMs }: ProgressFacts): bool
 export function attributeStandstill(
   analysis: Checked,
   settings: AnalysisSettings,
-  { isCompleted }: AnalysisContext
+  context: AnalysisContext
 ): Analysis | null {
   const { progress, standstill } = analysis.declared
   const check = progress.find(({ name }) => name === standstill)
   if (check === undefined || check.state === 'failed') return null
-  const { lastStop, longestPauseMs } = check
+  const { lastStop, longestPauseMs, hasRisen } = check
   const limitMs = Math.max(resumeMs(check, settings), startSlack * (lastStop?.oldVersionMs ?? 0))
-  const isEarly = longestPauseMs <= limitMs
-  const [ended, open] = isEarly ? (['soon', 'not-yet'] as const) : (['late', 'never'] as const)
-  const { name, action, fault } = findRow(standstillTestRows, {
-    resumed: check.hasRisen ? ended : open,
-    isSecondStop: wasBlamable(check, settings),
-    isCompleted
-  })
-  const decided = { ...analysis, decidedBy: name }
-  if (fault === 'release') return enter({ ...decided, confirmations: 2 }, 'failed')
-  if (action === 'retry') return isRetryDue(check) ? enter(decided, 'retrying') : decided
-  return fault === 'outage' && analysis.state !== 'outage' ? enter(decided, 'outage') : decided
+  const test =
+    longestPauseMs <= limitMs
+      ? ({ oldVersion: hasRisen ? 'works' : 'pending' } as const)
+      : ({ oldVersion: 'fails', course: hasRisen ? 'ended' : 'lasting' } as const)
+  // Only an earlier standstill of this reading confirms this one.
+  const counted = { ...analysis, confirmations: Number(wasBlamable(check, settings)) }
+  const next = judge(counted, { ...test, signal: 'standstill', isWaived: false }, context)
+  if (next.state === 'failed') return next
+  const isEarly = next.state === 'retrying' && !isRetryDue(check)
+  const { confirmations } = analysis
+  return { ...(isEarly ? analysis : next), confirmations, decidedBy: next.decidedBy }
 }

@@ -2,6 +2,7 @@
 import test from 'brittle'
 import { MINUTE } from '../../../../../lib/core/base/units.ts'
 import { analysisRows } from '../../../../../lib/core/blame/analysis-rows.ts'
+import { attemptRows } from '../../../../../lib/core/blame/attempt-rows.ts'
 import { unmatchedRoute } from '../../../../../lib/core/records/measurement.ts'
 import { isUndecided } from '../../../../../lib/core/rollout/analysis/analysis.ts'
 import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribution.ts'
@@ -145,11 +146,11 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   accepted: ['not-measured', () => stateAfter([busy, idle], { accepted: ['idle'] })],
   'lost-with-rollback': ['not-measured', () => stateAfter([busy, idle], { isRollback: true })],
   'variables-regressed': ['failed', () => trialOutcome(after([busy, failing]).analysis)],
-  'variables-stopped-jobs': [
+  'variables-refused': [
     'failed',
-    () => trialOutcome(after([busy, idle, idle, busy]).analysis)
+    () => trialOutcome(after([busy, idle, idle, busy], { isOfVariables: true }).analysis)
   ],
-  'regression-returned': ['failed', () => stateAfter([busy, failing, busy, failing, busy])],
+  'failure-returned': ['failed', () => stateAfter([busy, failing, busy, failing, busy])],
   'second-attempt': ['retrying', () => stateAfter([busy, failing, busy])],
   'empty-queue': ['retrying', () => stateAfter([busy, idle, idle, idle])],
   'migration-or-outage': [
@@ -165,7 +166,7 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   'old-version-no-better': ['blocked', partialFix],
   'new-paths-returned': ['blocked', () => stateAfter([site(0), crawled, site(0), crawled])],
   'new-paths-without-rollback': ['blocked', () => stateAfter([site(0), crawled], noRollback)],
-  'both-measure-worse': ['outage', () => stateAfter([busy, failing, failing])],
+  'both-fail': ['outage', () => stateAfter([busy, failing, failing])],
   'change-before-release': ['passed', () => afterLastingChange(true)],
   'change-after-widening': ['passed', () => afterLastingChange(false, { isWidened: true })],
   'readings-changed': ['0.5', usualAfterOutage],
@@ -175,6 +176,10 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
     () => stateAfter([busy, ...Array.from({ length: 5 }, () => outage).flat()])
   ],
   'attempt-after-outage': ['retrying', () => stateAfter([busy, ...outage])],
+  'old-nodes-fail-too': [
+    'regressed',
+    () => stateAfter([site(0), site(100), site(100)], { ...noRollback, failsOnOldNodes: true })
+  ],
   'symptom-ended': ['measuring', () => stateAfter([site(0), site(100), site(0)], noRollback)],
   'follower-readings': ['measuring', followerWithoutWork],
   'old-worker-running': [
@@ -196,13 +201,19 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   ]
 }
 
+const wrongActions: Readonly<Record<string, string>> = {
+  'test-previous': 'continue',
+  'roll-back': 'retry'
+}
+
 test('each row decides its situation, and a fault planted in it changes the result', (t) => {
-  for (const row of analysisRows) {
+  for (const row of [...analysisRows, ...attemptRows.filter(({ name }) => name in situations)]) {
     const { name, action, fault } = row
     const [expected, play] = situations[name]!
+    const isOfTest = attemptRows.some((one) => one === row)
     t.is(play(), expected, name)
     Object.assign(row, {
-      action: action === 'test-previous' ? 'continue' : 'test-previous',
+      action: wrongActions[action] ?? (isOfTest ? 'roll-back' : 'test-previous'),
       fault: fault === 'release' ? 'unknown' : 'release'
     })
     try {
