@@ -256,6 +256,7 @@ function createDeployer(
     local: () => local,
     variables: options.variables,
     facts: options.facts,
+    isSelfUpdate: options.isSelfUpdate,
     release: (name) => releaseFacts(context, name),
     crashAfter: process.env['OTA_CRASH_AFTER_EDGE'],
     onMetric: (reading) => readings.add(reading, clock.wallMs()),

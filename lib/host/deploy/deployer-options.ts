@@ -14,6 +14,8 @@ export interface DeployerOptions extends Omit<
   readonly variables?: ChannelVariables
   /** Supplies the files to repair a damaged tree with. */
   readonly source?: TreeSource
+  /** The app is the daemon itself, which a launcher of any age can start. */
+  readonly isSelfUpdate?: boolean | undefined
   /** For tests: crash after journaling these edges. */
   readonly crashAfter?: string | undefined
   /** Defaults to the daemon's user. */

@@ -372,7 +372,7 @@ export class Deployer extends Resource {
     if (unchecked.length > 0) this.own(checkOwnersLater(unchecked, this.#clock, this.#log))
     const temporary = this.own(new TemporaryFiles(this.#clock, this.home.appTemp))
     if (!isRunning && releasesOfCommands(this.home).length === 0) await temporary.cleanUnused()
-    this.#launcherAge = launcherAge(view)
+    if (this.#options.isSelfUpdate !== true) this.#launcherAge = launcherAge(view)
     const processes = new ProcessExecutor({
       ...this.#parts(),
       client,
