@@ -54,7 +54,6 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
   // These files build patterns only from built-in names and operator-supplied paths.
   const allowed = [
     'lib/cli/shared/command-hints.ts',
-    'lib/cli/publish/variables/formats/json-export.ts',
     'lib/cli/publish/variables/formats/placeholders.ts',
     'lib/host/deploy/diagnostics/read-only-note.ts',
     'lib/host/deploy/diagnostics/secret-pieces.ts',
@@ -64,7 +63,9 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
     'lib/publisher/suggest/procfile-kinds.ts',
     'lib/publisher/image/input.ts',
     'lib/publisher/pack/image-tree-paths.ts',
+    'lib/publisher/pack/build-output.ts',
     'lib/publisher/pack/queue-signals.ts',
+    'lib/publisher/pack/secrets.ts',
     'lib/core/artifact/path-rules.ts',
     'lib/host/launcher/hold/forwarding.ts',
     'lib/host/launcher/hold/headers.ts',
@@ -72,9 +73,10 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
     'lib/host/launcher/measure/closing-lines.ts',
     'lib/host/launcher/measure/failure-words.ts',
     'lib/host/launcher/port-guard.ts',
+    'lib/host/sandbox/privileges/capabilities.ts',
+    'lib/host/system/app-files.ts',
     'lib/host/system/proc.ts',
     'lib/core/records/ota-json/commands.ts',
-    'lib/core/records/ota-json/editor-forms.ts',
     'lib/core/records/ota-json/listen-variables.ts'
   ]
   const built = sourceFiles('lib').filter((path) =>

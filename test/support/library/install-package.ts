@@ -1,5 +1,6 @@
-import { cpSync, existsSync, readFileSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { Minimatch } from 'minimatch'
 
 type Dependencies = Record<string, string> | undefined
 interface Manifest {
@@ -13,8 +14,13 @@ const manifestOf = (folder: string) =>
 
 /** Copies what `npm install` puts into an app that depends on Upswell. */
 export function installPackage(app: string): void {
-  for (const path of ['package.json', 'README.md', 'LICENSE', ...manifestOf('.').files])
-    cpSync(path, join(app, 'node_modules/upswell', path), { recursive: true })
+  for (const pattern of ['package.json', 'README.md', 'LICENSE', ...manifestOf('.').files]) {
+    const top = pattern.replace(/\/[*{].*/, '')
+    const glob = new Minimatch(pattern)
+    const filter = (path: string) =>
+      top === pattern || glob.match(path, statSync(path).isDirectory())
+    cpSync(top, join(app, 'node_modules/upswell', top), { recursive: true, filter })
+  }
   const folders = new Set(['.'])
   for (const folder of folders) {
     const { dependencies, optionalDependencies } = manifestOf(folder)

@@ -52,7 +52,7 @@ export async function readValue(
   const text = decodeUserText(bytes)
   bytes.fill(0)
   if (typeof text !== 'string')
-    throw new OtaError('USAGE', `the value of ${name} is not text`, {
+    throw new OtaError('USAGE', `the value of ${name} is not UTF-8, or has a zero byte`, {
       hint: 'encode it, for example with base64'
     })
   const value = /^[^\n]*\n$/.test(text) ? text.slice(0, -1) : text

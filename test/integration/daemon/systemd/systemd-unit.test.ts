@@ -140,7 +140,8 @@ test('a unit of an earlier version is replaceable unless it was edited', (t) => 
   t.ok(isOutdatedUnit(previous, expected))
   t.ok(isOutdatedUnit(earlier, expected))
   t.ok(isOutdatedUnit(textOf('/opt/my tools'), textOf('/usr/lib/upswell')), 'another installation')
-  t.absent(isOutdatedUnit(earlier.replace('65536', '1024'), expected))
+  t.ok(isOutdatedUnit(earlier.replace('1048576', '65536'), expected), 'the former limit on files')
+  t.absent(isOutdatedUnit(earlier.replace('1048576', '1024'), expected))
 })
 
 test('the units pass systemd-analyze verify', async (t) => {
