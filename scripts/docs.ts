@@ -9,6 +9,7 @@ import { readEnv } from '../lib/host/config/layers.ts'
 import { schema as configSchema } from '../lib/host/config/schema.ts'
 import { duration, size } from '../lib/host/config/value-schemas.ts'
 import { commandReference } from './command-reference.ts'
+import { jsonReference } from './json-reference/page.ts'
 import { block, code, described, table, type Row } from './markdown.ts'
 import { blamePage } from './blame-page.ts'
 
@@ -301,15 +302,17 @@ const pages = [
   ['docs/reference/configuration.md', 'Configuration', 'lib/host/config/schema.ts', configuration],
   ['docs/reference/exit-codes.md', 'Error codes', 'lib/core/base/error-codes.ts', exitCodes],
   ['docs/reference/input-limits.md', 'Input limits', 'lib/core/base/limits.ts', inputLimits],
+  ['docs/reference/json.md', 'JSON output', 'lib/cli', jsonReference],
   ['docs/reference/rollout-plan.md', 'Rollout plan', 'spec/plan.schema.json', rolloutPlan],
   ['spec/blame.md', 'The table of blame', 'lib/core/blame', blame],
   ['docs/ota-json.md', 'ota.json', 'ota.schema.json', otaJson]
 ] as const
 
-/** The text of each page by its path. Throws if anything lacks a description. */
-export function generatePages(): ReadonlyMap<string, string> {
+/** The text of each wanted page by its path. Throws if anything lacks a description. */
+export function generatePages(isWanted = (_path: string) => true): ReadonlyMap<string, string> {
+  const wanted = pages.filter(([path]) => isWanted(path))
   return new Map(
-    pages.map(([path, title, source, content]) => {
+    wanted.map(([path, title, source, content]) => {
       const link = (target: string): string => relative(dirname(path), target)
       const linked = content(source).map((text) =>
         text.startsWith('```')

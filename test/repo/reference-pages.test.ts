@@ -48,7 +48,9 @@ function leaves(paths: Iterable<string>): readonly string[] {
 }
 
 test('the generated pages are current, and describe everything', (t) => {
-  for (const [path, text] of generatePages()) t.ok(read(path) === text, `${path}: npm run docs`)
+  // The page that needs the compiler has a test file of its own.
+  const pages = generatePages((path) => path !== 'docs/reference/json.md')
+  for (const [path, text] of pages) t.ok(read(path) === text, `${path}: npm run docs`)
 })
 
 test('a comment describes only the declaration that it precedes or follows', (t) => {

@@ -316,8 +316,28 @@ async function dumpTrust({ authority, pool, store, clock }: ControlDeps): Promis
 
 type Args = Readonly<Record<string, string>>
 
-/** Handlers by command name, which is part of the protocol. Each result has a `message`. */
-const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<object>>> = {
+/** The answer to an operator's command, with the fields that apply to that command. */
+export type CommandAnswer = {
+  readonly message: string
+  readonly release?: string | null
+  /** False if the state was already so. */
+  readonly changed?: boolean
+  /** `hold`: when it ends by itself. */
+  readonly untilMs?: number | null
+  readonly choice?: string
+  readonly labels?: Readonly<Record<string, string>>
+  /** `apply`: what the release still waits for. */
+  readonly waits?: string | null
+  /** `rollback`: the two releases, and the generation of the state that keeps newer data. */
+  readonly from?: string
+  readonly to?: string
+  readonly leaves?: string | null
+  readonly needsRestore?: true
+  readonly isHookRunning?: true
+}
+
+/** Handlers by command name, which is part of the protocol. */
+const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<CommandAnswer>>> = {
   hold,
   unhold: async (node) => {
     const changed = await node.unhold()
@@ -407,7 +427,7 @@ async function quit(deps: ControlDeps, args: Args): Promise<object> {
   return { pid, message: `stopping the node; the app keeps running as process ${pid} ${until}` }
 }
 
-async function hold(node: Node, args: Args): Promise<object> {
+async function hold(node: Node, args: Args): Promise<CommandAnswer> {
   const untilMs = args['until'] === undefined ? null : Number(args['until'])
   // oxlint-disable-next-line messages/no-matching -- These are the operator's words.
   const reason = (args['reason'] ?? '').slice(0, maxReasonLength)
@@ -417,7 +437,7 @@ async function hold(node: Node, args: Args): Promise<object> {
   return { changed, untilMs, message }
 }
 
-async function apply(node: Node, args: Args): Promise<object> {
+async function apply(node: Node, args: Args): Promise<CommandAnswer> {
   const options = {
     now: args['now'] === 'yes',
     skipWindow: args['skip-window'] === 'yes',

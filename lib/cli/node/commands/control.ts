@@ -1,4 +1,5 @@
 /** Commands that call the daemon over its control socket. */
+import type { CommandAnswer } from '../../../daemon/control/handlers.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
@@ -78,13 +79,6 @@ export async function stopRun(context: CommandContext): Promise<CommandResult> {
   return context.out.conclude('stop-run', response, escapeText(response.message))
 }
 
-type CommandResponse = {
-  readonly message: string
-  readonly from?: string
-  readonly isHookRunning?: true
-  readonly needsRestore?: true
-}
-
 /** Sends an operator command to the daemon and prints the response's message. */
 export async function sendCommand(
   context: CommandContext,
@@ -99,7 +93,7 @@ export async function sendCommand(
     args,
     ...limit
   } as const
-  const response = await askDaemon<CommandResponse>(context, request)
+  const response = await askDaemon<CommandAnswer>(context, request)
   const { from } = response
   const { out } = context
   let failure: CommandResult | null = null

@@ -5,7 +5,7 @@ import { formatSize } from '../../../core/base/units.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { emptyTrustState } from '../../../core/trust/state/derive-state.ts'
 import { formatJoin, parseJoin } from '../../../core/trust/join-string.ts'
-import type { Output, OutputValue } from '../../shared/output.ts'
+import type { Output } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
@@ -95,12 +95,12 @@ function formatSigners({ have, need, signers, reason }: VerificationRow): string
   return `${have} of ${need} (${signers.map(escapeText).join(', ')})`
 }
 
-function rowData(row: VerificationRow): OutputValue {
+function rowData(row: VerificationRow) {
   const { source, what, id, verdict, code, reason, have, need, signers, hint } = row
   return { source, what, id, verdict, code, reason, have, need, signers, hint }
 }
 
-function networkData(trustState: TrustState | null): { readonly [key: string]: OutputValue } {
+function networkData(trustState: TrustState | null) {
   if (trustState === null) return { network: null, trust: null, join: null }
   const { network, trust } = trustState
   const newest = trust && { version: trust.body.version, id: trust.id }

@@ -271,7 +271,7 @@ function draftTrust(context: CommandContext, publisher: PublisherContext, signer
 
 function reportTrust(context: CommandContext, draft: Draft) {
   const { body, id } = draft
-  if (body.tag !== 'trust') return {}
+  if (body.tag !== 'trust') return null
   const lines = explainTrust(body.trust)
   const data = { network: id, trust: id, name: body.trust.name, text: lines.join('; ') }
   // A sole signer has been warned already.

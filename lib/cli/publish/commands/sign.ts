@@ -36,7 +36,7 @@ import { chooseReach, type ViewRequest } from '../sync-request.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { showReview, type ReviewInput } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'
-import { tallyData } from '../output/tally.ts'
+import { draftData, tallyData } from '../output/tally.ts'
 import { loadTrusts, type LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { heldReleases } from '../../../core/trust/state/derive-state.ts'
 import { once } from '../../../core/base/once.ts'
@@ -114,7 +114,7 @@ export async function signFile(context: CommandContext) {
   const [request = ''] = context.args
   const baseName = request === '-' ? 'request' : request.replace(/\.req$/, '')
   const files = keys.map(({ label }) => output ?? `${baseName}.${label}.sig`)
-  const data = { [draft.body.tag]: draft.id, files }
+  const data = { ...draftData(draft), files }
   if (context.dryRun) return { data, message: `would write ${files.join(', ')}` }
   const beside = (await orNull(() => answersBeside(publisher, request, draft, noop))) ?? []
   const entries = await signAll(context, loaded, { keys, files, beside })

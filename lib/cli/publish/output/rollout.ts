@@ -2,7 +2,6 @@
 import { DAY } from '../../../core/base/units.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
-import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
@@ -61,13 +60,13 @@ export function rolloutData(row: ChannelStatus) {
   }
 }
 
-function brakesData({ brakes }: ChannelStatus): OutputValue {
+function brakesData({ brakes }: ChannelStatus) {
   return brakes.live.map(({ id, label, reason, note, untilMs }) => {
     return { id, label, reason, note, until: untilMs }
   })
 }
 
-function disputesData(row: ChannelStatus): OutputValue {
+function disputesData(row: ChannelStatus) {
   return disputesOf(row).map(({ id, label, organisation, treeDigest }) => {
     return { id, label, organisation, treeDigest }
   })
@@ -163,7 +162,7 @@ function blockerLines({ out }: CommandContext, row: ChannelStatus): readonly str
 }
 
 /** Freshness for `--json`. */
-export function freshnessData({ freshness, claim }: BeaconStatus): OutputValue {
+export function freshnessData({ freshness, claim }: BeaconStatus) {
   const age = freshness.state === 'none' ? null : freshness.ageMs
   const claimInfo =
     claim === null

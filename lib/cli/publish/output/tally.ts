@@ -1,12 +1,18 @@
+import type { Bytes } from '../../../core/base/bytes.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
 import { weakestQuorum, type Tally } from '../../../publisher/drafts/tally.ts'
 import type { RequestProgress } from '../../../publisher/cosigning/open-request.ts'
+
+/** A draft's id for `--json`, named after its kind. */
+export function draftData({ body, id }: Draft): { readonly [Tag in Draft['body']['tag']]?: Bytes } {
+  return { [body.tag]: id }
+}
 
 /** Signature counts for `--json`. */
 export function tallyData(draft: Draft, count: Tally) {
   const quorum = weakestQuorum(count)
   return {
-    [draft.body.tag]: draft.id,
+    ...draftData(draft),
     have: quorum?.have ?? 0,
     need: quorum?.need ?? 0,
     signers: quorum?.signers.map(({ label }) => label) ?? []
