@@ -7,6 +7,7 @@ import * as otherRows from '../lib/core/blame/other-rows.ts'
 import { processRows } from '../lib/core/blame/process-rows.ts'
 import { releaseCommandRows } from '../lib/core/blame/release-command-rows.ts'
 import { missingRiseRows, standstillRows } from '../lib/core/blame/standstill-rows.ts'
+import { turnRows } from '../lib/core/blame/turn-rows.ts'
 import { code, table, type Row } from './markdown.ts'
 
 type Rows = readonly (Decision & { readonly when: object; readonly fault?: Fault })[]
@@ -78,6 +79,8 @@ export function blamePage(describe: Describe): Row {
     ...section(standstillRows, 'StandstillFacts', describe),
     '### A reading that has yet to rise',
     ...section(missingRiseRows, 'MissingRiseFacts', describe),
+    '### Several members with one symptom',
+    ...section(turnRows, 'TurnFacts', describe),
     '## After going back',
     'One procedure follows `test-previous`, whatever the symptom was. The check that found the symptom watches the previous version, and these rows say what follows. An attempt counts towards the limit of five, unless `migration-or-outage` or a command of a person ends it.',
     ...section(attemptRows, 'AttemptFacts', describe),

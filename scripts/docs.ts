@@ -286,6 +286,7 @@ function blame(path: string): Row {
     'machine',
     'analysis',
     'standstill',
+    'turn',
     'attempt',
     'release-command',
     'other'

@@ -47,6 +47,10 @@ export interface AnalysisFacts {
    * the switch. Or it was unproven, and had the same finding in anything but failed requests.
    */
   readonly isOldVersionNoBetter: boolean
+  /** Most requests, or nearly all of one path, get a server error that the previous version did not give. */
+  readonly isGross: boolean
+  /** At two attempts, most errors were on routes that have worked, but only with the release. */
+  readonly hasReturnedOnNewRoutes: boolean
   /** A follower has only its own readings against a release that the members have completed. */
   readonly isUnconfirmedOnFollower: boolean
   /** A replaced worker is still running, and may hold a lock or a port of the new worker. */
@@ -118,11 +122,32 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
   // A crawler may have paused just as the node rolled back, and may do so again.
   {
     name: 'new-paths-returned',
-    when: { signal: 'new-paths', oldVersion: 'untested', symptom: 'returned' },
+    when: { signal: 'new-paths', oldVersion: 'untested', symptom: 'returned', isGross: false },
     action: 'ask',
     fault: 'unknown',
     explanation:
       'Paths that never worked fail again, which a crawler can cause too, so the node blocks the rollout and sees whether that lasts.'
+  },
+  // The old version lacks such a route, so it would pass its test during an outage of the route's service.
+  {
+    name: 'new-routes-returned',
+    when: {
+      signal: 'requests',
+      oldVersion: ['untested', 'untestable'],
+      hasReturnedOnNewRoutes: true
+    },
+    action: 'ask',
+    fault: 'unknown',
+    explanation:
+      'A new route fails again, but it has also worked and may need a service that comes and goes, so the node blocks the rollout and asks the signers.'
+  },
+  {
+    name: 'gross-without-rollback',
+    when: { signal: 'requests', oldVersion: 'untestable', isGross: true },
+    action: 'ask',
+    fault: 'unknown',
+    explanation:
+      'Requests fail, but the node cannot roll back to rule out an outage, so it blocks the rollout and asks the signers.'
   },
   {
     name: 'new-paths-without-rollback',

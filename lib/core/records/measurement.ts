@@ -43,7 +43,14 @@ export interface RouteCounts {
   readonly broken?: number | undefined
   /** The failures and refusals that had a gRPC status. Absent if none had. */
   readonly grpc?: GrpcCounts | undefined
+  /** Only on `unmatchedRoute`. Absent if it has no failures, and with a launcher before 0.34.0. */
+  readonly paths?: FailingPaths | undefined
 }
+
+/** The paths behind the failures of `unmatchedRoute`, named like routes, and their 4xx since then. */
+export type FailingPaths = Readonly<Record<string, Pick<RouteCounts, 'failures' | 'refusals'>>>
+
+export const failingPathsMax = 16
 
 /**
  * By name: `GET /users/:id`, or `TCP name` and `TLS name` for the connections to a listen entry. A
@@ -52,7 +59,7 @@ export interface RouteCounts {
 export type RouteTotals = Readonly<Record<string, RouteCounts>>
 
 /** The sums over all routes. */
-export type OutcomeTotals = Omit<RouteCounts, 'late' | 'latency' | 'broken' | 'grpc'>
+export type OutcomeTotals = Omit<RouteCounts, 'late' | 'latency' | 'broken' | 'grpc' | 'paths'>
 
 /** Collects requests for paths that never worked, such as a scanner's. It has no successes. */
 export const unmatchedRoute = 'unmatched'

@@ -32,7 +32,7 @@ export type BrokenCheck = {
 }
 
 /**
- * What a node finds wrong with itself, whatever its state. It is for display only. The browser code
+ * What a node finds wrong with itself, whatever its state. It is mostly for display. The browser code
  * shares this file, so it imports only types.
  */
 export type NodeFaults = {
@@ -146,6 +146,14 @@ export type NodeFaults = {
   }
   /** Details of the other faults. Nodes before 0.32.0 omit it. */
   readonly diagnosis?: Diagnosis
+  /** How far the node has come in finding out whose fault a symptom is. Other members wait for that. */
+  readonly turn?: {
+    readonly release: string
+    /** `failing`, `waiting`, `testing`, `outage`, `works`, `retrying`, `passed` or `failed`. */
+    readonly step: string
+    /** In whole minutes. */
+    readonly forMs: number
+  }
   /** The release of the node's rollout measured worse here, and has no final result yet. */
   readonly regression?: {
     /** The state of the canary analysis. */

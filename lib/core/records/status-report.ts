@@ -221,6 +221,7 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   app: [142, struct({ health: clipped(16), forMs: uint })],
   behind: [143, struct({ forMs: uint })],
   regression: [144, struct({ state: clipped(16), attempt: uint, finding: clipped(96) })],
+  turn: [241, struct({ release: clipped(52), step: clipped(16), forMs: uint })],
   waiting: [152, struct({ cause: clipped(16), forMs: uint, members: awaitedMembers })],
   plannedSwitch: [237, struct({ release: clipped(52), state: clipped(16) })],
   canary: [171, struct({ forMs: uint, members: awaitedMembers })],

@@ -139,6 +139,8 @@ export interface NodeDeps {
         StatusTable,
         'nameOf' | 'holdOf' | 'versionOf' | 'list' | 'responsibilities' | 'countFollowers'
       >
+      /** Publishes this node's status if it has changed. */
+      refresh?(): void
     }
   }
 }

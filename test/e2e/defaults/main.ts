@@ -7,7 +7,7 @@ import { Shell } from '../install/shell.ts'
 import { runChatScenario } from './chat.ts'
 import { DefaultsScenario } from './scenario.ts'
 
-const scenarios = ['servers', 'chat']
+const scenarios = ['servers', 'gross-failures', 'chat']
 const { values: flags } = readFlags({
   options: { ...installFlags, scenario: namesFlag(scenarios), keep: matrixFlags.keep }
 })
@@ -15,17 +15,24 @@ const selected = select(flags.scenario, scenarios)
 const testnet = await createTestnet(3)
 const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join()
 
-async function runServers({ root, folder, signal, log }: CaseContext): Promise<void> {
+async function runServers(
+  { root, folder, signal, log }: CaseContext,
+  steps: 'run' | 'runGrossFailures'
+): Promise<void> {
   const shell = new Shell({ folder, bin: await installCommands(root, flags), signal })
   try {
-    await new DefaultsScenario(shell, log).run(bootstrap)
+    await new DefaultsScenario(shell, log)[steps](bootstrap)
   } finally {
     await shell.close()
   }
 }
 
 const cases = [
-  { name: 'servers', run: runServers },
+  { name: 'servers', run: (context: CaseContext) => runServers(context, 'run') },
+  {
+    name: 'gross-failures',
+    run: (context: CaseContext) => runServers(context, 'runGrossFailures')
+  },
   { name: 'chat', run: (context: CaseContext) => runChatScenario(context, bootstrap) }
 ].filter(({ name }) => selected.includes(name))
 await runMatrix(cases, { concurrency: '1', keep: flags.keep })

@@ -6,7 +6,7 @@ import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { reservePort } from '../../support/ports.ts'
 import type { ClusterNode } from '../acceptance/cluster.ts'
 import { CommandError, type Shell } from '../install/shell.ts'
-import { Visitors, writeSite } from './site.ts'
+import { Visitors, writeSite, type Defect } from './site.ts'
 import { formatMinutes, Timeline } from './timeline.ts'
 import { waitFor } from '../../support/wait.ts'
 import { readStatus } from '../../support/daemon/running-node.ts'
@@ -16,7 +16,7 @@ const goodReleaseMsMax = 25 * MINUTE
 const stepTimeoutMs = 45 * MINUTE
 const pollMs = 2 * SECOND
 
-/** A first install, a good release, a broken one and its fix, with the README's commands. */
+/** Three servers under traffic, with the README's commands. */
 export class DefaultsScenario {
   readonly #shell: Shell
   readonly #timeline: Timeline
@@ -28,6 +28,7 @@ export class DefaultsScenario {
     this.#timeline = new Timeline(log)
   }
 
+  /** A first install, a good release, a broken one and its fix. */
   async run(bootstrap: string): Promise<void> {
     try {
       await this.#install(bootstrap)
@@ -38,11 +39,55 @@ export class DefaultsScenario {
       const failed = this.#answers().filter((answer) => !/ 200$|^3\.0\.0 404$/.test(answer))
       assert.deepEqual(failed, [], `requests failed: ${failed.join(', ')}`)
     } finally {
-      for (const [index, visitors] of this.#visitors.entries()) {
-        visitors.stop()
-        const counts = [...visitors.answers].map(([answer, count]) => `${count} × ${answer}`)
-        this.#timeline.note(`n${index} answered ${counts.join(', ')}`)
+      this.#stopVisitors()
+    }
+  }
+
+  /** A release that fails every request from its start, and one that does so from its sixth minute. */
+  async runGrossFailures(bootstrap: string): Promise<void> {
+    try {
+      await this.#install(bootstrap)
+      const early = await this.#haltFailing('2.0.0', 0)
+      const late = await this.#haltFailing('3.0.0', 300)
+      assert.ok(early.haltMs <= 5 * MINUTE, `the halt took ${formatMinutes(early.haltMs)}`)
+      for (const { lengthsMs } of [early, late]) {
+        const longestMs = Math.max(...lengthsMs.flat())
+        assert.ok(longestMs < 3 * MINUTE, `requests failed for ${formatMinutes(longestMs)}`)
+        assert.equal(lengthsMs.flatMap((times) => times.slice(1)).length, 1, 'second attempts')
       }
+    } finally {
+      this.#stopVisitors()
+    }
+  }
+
+  /** Returns the time from the first error until the halt, and by node how long errors lasted each time. */
+  async #haltFailing(version: string, afterS: number) {
+    this.#timeline.begin(`a release that answers 500 after ${afterS} s, ${version}`)
+    const isHalted = (): boolean =>
+      this.#nodes.some(
+        ({ status }) => status?.rollout?.label === version && status.rollout.phase === 'halted'
+      )
+    const [, haltedMs] = await Promise.all([
+      this.#release(version, { status: 500, afterS }),
+      this.#until('the halt', isHalted, stepTimeoutMs).then(() => performance.now())
+    ])
+    await this.#untilServing('1.0.0')
+    const outages = this.#visitors.map((from) =>
+      from.outages.filter((one) => one.version === version)
+    )
+    const lengthsMs = outages.map((own) => own.map(({ fromMs, toMs }) => toMs - fromMs))
+    const haltMs = haltedMs - Math.min(...outages.flat().map(({ fromMs }) => fromMs))
+    const lengths = lengthsMs.map((times) => times.map(formatMinutes).join(' and ') || 'never')
+    this.#timeline.note(`halted ${formatMinutes(haltMs)} after the first error`)
+    this.#timeline.note(`the nodes failed requests for ${lengths.join('; ')}`)
+    return { haltMs, lengthsMs }
+  }
+
+  #stopVisitors(): void {
+    for (const [index, visitors] of this.#visitors.entries()) {
+      visitors.stop()
+      const counts = [...visitors.answers].map(([answer, count]) => `${count} × ${answer}`)
+      this.#timeline.note(`n${index} answered ${counts.join(', ')}`)
     }
   }
 
@@ -77,7 +122,8 @@ export class DefaultsScenario {
 
   async #stopBroken(version: string, previous: string): Promise<void> {
     this.#timeline.begin(`a release that answers 404, ${version}`)
-    assert.equal(await this.#release(version, true), EXIT.HALTED, 'it was not halted')
+    const exitCode = await this.#release(version, { status: 404, afterS: 0 })
+    assert.equal(exitCode, EXIT.HALTED, 'it was not halted')
     await this.#untilServing(previous)
     const exposed = this.#answers().filter((answer) => answer === `${version} 404`).length
     assert.equal(exposed, 1, `${exposed} nodes served it`)
@@ -87,9 +133,9 @@ export class DefaultsScenario {
   }
 
   /** Returns the exit code of `release --wait`, whose output is kept in `release-VERSION.log`. */
-  async #release(version: string, isBroken = false): Promise<number | null> {
+  async #release(version: string, defect?: Defect): Promise<number | null> {
     const shell = this.#shell
-    await writeSite(join(shell.folder, 'app'), version, isBroken)
+    await writeSite(join(shell.folder, 'app'), version, defect)
     let isOver = false
     const command = shell
       .withKey('release', 'app', '--wait', '--timeout', `${stepTimeoutMs / MINUTE}m`)

@@ -2,12 +2,20 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { Agent, get } from 'node:http'
 import { join } from 'node:path'
 
+/** The status with which a broken version answers every page, from an age of its process. */
+export interface Defect {
+  readonly status: number
+  readonly afterS: number
+}
+
 /** Writes a small web app whose `ota.json` sets no timer. A broken one still passes its probe. */
-export async function writeSite(folder: string, version: string, isBroken: boolean): Promise<void> {
+export async function writeSite(folder: string, version: string, defect?: Defect): Promise<void> {
+  const { status, afterS } = defect ?? { status: 200, afterS: 0 }
   const server = `require('node:http').createServer((request, response) => {
   response.setHeader('x-version', '${version}')
   const isKnown = /^\\/(items\\/\\d+|checkout)?$/.test(request.url)
-  if (request.url !== '/healthz' && (${isBroken} || !isKnown)) response.statusCode = 404
+  const status = process.uptime() >= ${afterS} ? ${status} : 200
+  if (request.url !== '/healthz') response.statusCode = isKnown ? status : 404
   setTimeout(() => response.end(response.statusCode === 200 ? 'found' : 'not found'), 5)
 }).listen(process.env.PORT, '127.0.0.1')
 `
@@ -32,6 +40,8 @@ export class Visitors {
   readonly answers = new Map<string, number>()
   /** The version of the latest answer. */
   version: string | null = null
+  /** Each time for which the node answered with server errors. */
+  readonly outages: { readonly version: string; readonly fromMs: number; toMs: number }[] = []
   readonly #agent = new Agent({ keepAlive: false })
   readonly #timer: NodeJS.Timeout
   #sent = 0
@@ -52,8 +62,15 @@ export class Visitors {
     get({ host: '127.0.0.1', port, path, agent: this.#agent, signal }, (response) => {
       this.version = String(response.headers['x-version'])
       this.#count(`${this.version} ${response.statusCode}`)
+      if ((response.statusCode ?? 0) >= 500) this.#noteError(this.version)
       response.resume()
     }).on('error', (error: NodeJS.ErrnoException) => this.#count(error.code ?? error.message))
+  }
+
+  #noteError(version: string): void {
+    const [last, nowMs] = [this.outages.at(-1), performance.now()]
+    if (last?.version === version && nowMs - last.toMs < 10_000) last.toMs = nowMs
+    else this.outages.push({ version, fromMs: nowMs, toMs: nowMs })
   }
 
   #count(answer: string): void {

@@ -1,9 +1,10 @@
 /**
  * Plays many outages of a service:
- * `npm run suite -- outages [--runs N] [--from SEED] [--bad | --incidents | --machines | --proof | --words | --events] [--trace] [--hashes]`.
+ * `npm run suite -- outages [--runs N] [--from SEED] [--bad | --gross | --incidents | --machines | --proof | --words | --events] [--trace] [--hashes]`.
  */
 import { parseArgs } from 'node:util'
 import { playRandomEvents } from '../../support/core/cutover/random-events.ts'
+import { drawGrossHistory, playGross } from '../../support/histories/gross-history.ts'
 import { drawIncidentHistory, playIncident } from '../../support/histories/incident-history.ts'
 import { drawMachineHistory, playMachine } from '../../support/histories/machine-history.ts'
 import { drawOutageHistory, playOutage } from '../../support/histories/outage-history.ts'
@@ -17,6 +18,7 @@ const { values } = parseArgs({
     runs: { type: 'string', default: '1000' },
     from: { type: 'string', default: '1' },
     bad: { type: 'boolean', default: false },
+    gross: { type: 'boolean', default: false },
     incidents: { type: 'boolean', default: false },
     machines: { type: 'boolean', default: false },
     proof: { type: 'boolean', default: false },
@@ -31,6 +33,7 @@ const quality = values.bad ? 'bad' : 'good'
 const hashOf = values.hashes ? hashDecisions() : null
 
 async function play(seed: number): Promise<{ violation: string | null; trace: readonly string[] }> {
+  if (values.gross) return await playGross(drawGrossHistory(seed))
   if (values.incidents) return await playIncident(drawIncidentHistory(seed))
   if (values.machines) return await playMachine(drawMachineHistory(seed))
   if (values.proof) return await playProof(drawProofHistory(seed))
@@ -53,7 +56,8 @@ for (let seed = first; seed < first + runs; seed++) {
   wrong++
   print(violation)
 }
-const hasIncidents = values.incidents || values.machines || values.proof || values.words
+const hasIncidents =
+  values.gross || values.incidents || values.machines || values.proof || values.words
 const kind = hasIncidents ? 'incidents' : values.events ? 'runs' : `${quality} releases`
 print(`${wrong} of ${runs} ${kind} ended wrongly`)
 process.exitCode = wrong === 0 && runs > 0 ? 0 : 1

@@ -96,6 +96,31 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
     edits: [[signals, 'if (requests < minRequests)', 'if (true)']],
     search: 'clients'
   },
+  'gross-needs-baseline': {
+    description: 'only the statistical test finds a gross failure',
+    edits: [['core/rollout/analysis/gross-failure.js', 'minFailures = 20', 'minFailures = 1e9']],
+    search: 'client-outages'
+  },
+  'gross-path-unnamed': {
+    description: 'a new path that always fails counts only as a share of all requests',
+    edits: [['core/rollout/analysis/failure-scopes.js', 'Object.entries(paths)', '[]']],
+    search: 'client-outages'
+  },
+  'gross-all-test': {
+    description: 'every member tests the old version in an outage',
+    edits: [['core/rollout/analysis/gross-response.js', "row.action === 'wait'", 'false']],
+    search: 'gross'
+  },
+  'second-attempt-short': {
+    description: 'a second attempt passes before the age at which the first failed',
+    edits: [[measuring, '|| leftToOutlastMs(analysis) > 0', '']],
+    search: 'client-outages'
+  },
+  'second-attempt-everywhere': {
+    description: 'every member that has rolled back makes a second attempt',
+    edits: [['core/rollout/analysis/turns.js', "state === 'retrying' && !isRetryDue", 'false']],
+    search: 'gross'
+  },
   'incident-ignored': {
     description: 'a release is compared with the time before an incident that goes on',
     edits: [['core/rollout/analysis/survey.js', 'risen.size === 0', 'true']],
@@ -113,7 +138,9 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'analysis-watch': {
     description: 'a regression after the result is not noticed',
-    edits: [[measuring, 'findRegression(late, signals, settings) ?? analysis', 'analysis']],
+    edits: [
+      [measuring, 'findRegression(sinceOnset(analysis), signals, settings) ?? analysis', 'analysis']
+    ],
     search: 'analysis'
   }
 }

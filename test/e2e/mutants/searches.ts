@@ -1,4 +1,5 @@
 /** The seeded searches besides the histories of releases. Each returns the violation of a seed. */
+import { playOutages } from '../../support/core/client-outages.ts'
 import { playClients } from '../../support/core/client-verdicts.ts'
 import { playDelays } from '../../support/core/rollout/delayed-fleet.ts'
 import { playWorker } from '../../support/core/workers.ts'
@@ -8,6 +9,7 @@ import { drawBusyHistory } from '../../support/histories/busy-history.ts'
 import { playFollowerSpread } from '../../support/histories/follower-spread-history.ts'
 import { drawFormatHistory } from '../../support/histories/format-history.ts'
 import { playFormats } from '../../support/histories/format-world.ts'
+import { drawGrossHistory, playGross } from '../../support/histories/gross-history.ts'
 import { drawIncidentHistory, playIncident } from '../../support/histories/incident-history.ts'
 import { drawInputHistory } from '../../support/histories/inputs/input-history.ts'
 import { playInputs } from '../../support/histories/inputs/input-world.ts'
@@ -30,6 +32,7 @@ export const searches = {
   analysis: async (seed: number) => playAnalysis(seed).violation,
   busy: async (seed: number) => (await play(drawBusyHistory(seed))).violation?.message ?? null,
   clients: async (seed: number) => playClients(seed).violation,
+  'client-outages': async (seed: number) => playOutages(seed).violation,
   delays: async (seed: number) => playDelays(seed),
   estimates: async (seed: number) => {
     const fleets = Object.values(slowFleets)
@@ -37,6 +40,7 @@ export const searches = {
   },
   followers: async (seed: number) => playFollowerSpread(seed),
   formats: async (seed: number) => (await playFormats(drawFormatHistory(seed))).violation,
+  gross: async (seed: number) => (await playGross(drawGrossHistory(seed))).violation,
   incidents: async (seed: number) => (await playIncident(drawIncidentHistory(seed))).violation,
   inputs: async (seed: number) =>
     (await playInputs(drawInputHistory(seed))).violation?.message ?? null,

@@ -6,6 +6,7 @@ import * as otherRows from '../../../lib/core/blame/other-rows.ts'
 import { processRows } from '../../../lib/core/blame/process-rows.ts'
 import { releaseCommandRows } from '../../../lib/core/blame/release-command-rows.ts'
 import { missingRiseRows, standstillRows } from '../../../lib/core/blame/standstill-rows.ts'
+import { turnRows } from '../../../lib/core/blame/turn-rows.ts'
 
 export interface Row {
   readonly name: string
@@ -19,6 +20,7 @@ export const tables: readonly (readonly Row[])[] = [
   analysisRows,
   standstillRows,
   attemptRows,
+  turnRows,
   missingRiseRows,
   releaseCommandRows,
   ...Object.values(otherRows)

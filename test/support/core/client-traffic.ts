@@ -20,6 +20,8 @@ export interface Incident extends Period {
   readonly paths: readonly string[]
   readonly failing: number
   readonly hangs: boolean
+  /** It affects only a process that was running when it began. */
+  readonly endsWithRestart?: boolean
 }
 
 export interface Build {
@@ -28,6 +30,8 @@ export interface Build {
   readonly repairs: readonly string[]
   /** The share of requests that it fails, by path. */
   readonly breaks: Readonly<Record<string, number>>
+  /** The ages of its process at which it does so; by default all. */
+  readonly breaksAt?: Period
   readonly hasNewPage: boolean
 }
 
@@ -68,7 +72,7 @@ const rarePaths = 'about faq jobs legal news press shipping sizes stores terms'.
 export const isDuring = ({ fromMs, toMs }: Period, nowMs: number): boolean =>
   fromMs <= nowMs && nowMs < toMs
 
-class Draws extends SeededRandom {
+export class Draws extends SeededRandom {
   chance = (share: number): boolean => this.next() < share
   oneOf = <T>(values: readonly T[]): T => values[Math.floor(this.next() * values.length)]!
   /** Short times are as likely as long ones. */
@@ -151,8 +155,17 @@ function drawPages(draws: Draws, rate: number, historyMs: number): readonly Page
 }
 
 /** What clients send at that time, and how the build would answer. */
-export function demandOn(traffic: Traffic, build: Build, nowMs: number): readonly Demand[] {
-  const { pages, newPage, incidents, crawler } = traffic
+export function demandOn(
+  traffic: Traffic,
+  build: Build,
+  nowMs: number,
+  startedMs = nowMs
+): readonly Demand[] {
+  const { pages, newPage, crawler } = traffic
+  const incidents = traffic.incidents.filter(
+    ({ endsWithRestart, fromMs }) => endsWithRestart !== true || startedMs < fromMs
+  )
+  const breaks = isDuring(build.breaksAt ?? always, nowMs - startedMs) ? build.breaks : {}
   const isAsked = build.hasNewPage || (!newPage.isLinked && traffic.release.hasNewPage)
   const demand = [...pages, ...(isAsked ? [newPage] : [])]
     .filter((page) => isDuring(page, nowMs))
@@ -165,7 +178,7 @@ export function demandOn(traffic: Traffic, build: Build, nowMs: number): readonl
         path,
         perSecond,
         exists,
-        failing: exists ? Math.max(build.breaks[path] ?? 0, ...causes) : 0,
+        failing: exists ? Math.max(breaks[path] ?? 0, ...causes) : 0,
         hangs: !isRepaired && hits.some(({ hangs }) => hangs)
       }
     })

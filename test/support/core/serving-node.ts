@@ -35,6 +35,7 @@ export class ServingNode {
   running: Build
   readonly switches: Switch[] = []
   readonly trace: string[] = []
+  readonly passedAttempts: number[] = []
   readonly #traffic: Traffic
   readonly #random: SeededRandom
   readonly #table = new RouteTable()
@@ -53,6 +54,12 @@ export class ServingNode {
     if (analysis === undefined) return 'undecided'
     if (holdOf(analysis) !== null) return 'asks'
     return hasPassed(analysis) ? 'passed' : analysis.state === 'failed' ? 'failed' : 'undecided'
+  }
+
+  /** Whether the analysis has a result, and watches no longer. */
+  get isFinished(): boolean {
+    const { analysis } = this.canary.attempt!
+    return analysis.state !== 'retrying' && driver.nextWindowMs(analysis, settings) === null
   }
 
   get askedMs(): number {
@@ -79,6 +86,8 @@ export class ServingNode {
       const { state, question } = next.analysis
       if (state !== attempt?.analysis.state || !question !== !attempt.analysis.question)
         this.trace.push(`${this.nowMs / SECOND} s: ${analysisView('', next.analysis).text}`)
+      if (state !== attempt?.analysis.state && hasPassed(next.analysis))
+        this.passedAttempts.push(next.analysis.attempt)
       if (goesBack(next.analysis, context)) this.#switchTo(this.#upgrade.previous)
       else if (state === 'retrying') this.#switchTo(this.#upgrade.release)
     }
@@ -104,9 +113,10 @@ export class ServingNode {
     const add = (name: string, counts: RouteCounts): void =>
       void (routes[name] = addRouteCounts(routes[name] ?? emptyRoute, counts))
     const endMs = this.nowMs + durationMs
+    const startedMs = this.switches.at(-1)?.atMs ?? -this.#traffic.historyMs
     for (; this.nowMs < endMs; this.nowMs = Math.min(endMs, this.nowMs + stepMs)) {
       const seconds = Math.min(stepMs, endMs - this.nowMs) / SECOND
-      for (const demand of demandOn(this.#traffic, this.running, this.nowMs)) {
+      for (const demand of demandOn(this.#traffic, this.running, this.nowMs, startedMs)) {
         const key = `GET ${demand.path.replace('ID', `${Math.abs(this.nowMs)}`)}`
         const requests = Math.floor(demand.perSecond * seconds + this.#random.next())
         const failed = binomial(requests, demand.failing, this.#random)
@@ -115,7 +125,11 @@ export class ServingNode {
           add(this.#table.learn(key, 0)!.name, { ...emptyRoute, successes: rest, latency: [rest] })
         else if (rest > 0) add(unmatchedRoute, { ...emptyRoute, refusals: rest })
         const counts = { ...emptyRoute, [demand.hangs ? 'unanswered' : 'failures']: failed }
-        if (failed > 0) add(this.#table.find(key)?.name ?? unmatchedRoute, counts)
+        if (failed === 0) continue
+        const name = `GET ${demand.path.replace('ID', ':id')}`
+        const paths = demand.hangs ? {} : { [name]: { failures: failed, refusals: 0 } }
+        const route = this.#table.find(key)
+        add(route?.name ?? unmatchedRoute, route ? counts : { ...counts, paths })
       }
     }
     return sampleBetween(null, { http: null, metrics: {}, routes }, durationMs)

@@ -31,6 +31,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
     full: [
       '',
       '--bad --runs 200',
+      '--gross --runs 300',
       '--incidents',
       '--proof --runs 300',
       '--machines --runs 300',

@@ -59,11 +59,53 @@ export interface ReplacedVersion {
   readonly drop: Tally
 }
 
+/** The requests of one scope since they began to fail. The times are ages of the attempt. */
+export interface Streak extends Tally {
+  /** The failures of the first window, if that was partly before the onset and is not in the tally. */
+  readonly earlier: number
+  readonly onsetMs: number
+  /** The end of the last window in which requests failed. */
+  readonly lastMs: number
+  /** How clearly requests have succeeded since then; 0 if they have not. */
+  readonly recovered: number
+}
+
+export interface GrossCheck {
+  readonly streaks: ReadonlyMap<string, Streak>
+  /** The requests since a streak became notable. */
+  readonly sample: Sample
+  /** Until this age, failures are taken for a service that comes and goes. */
+  readonly unsteadyUntilMs: number
+  /** The paths without a route that the old version has failed in a test. */
+  readonly oldBugs: readonly string[]
+  /** Whether the node waits for its turn because of a gross failure. */
+  readonly isWaiting: boolean
+  /** The gross failure that went on when the release regressed, whichever check found that. */
+  readonly found: { readonly scope: string; readonly onsetMs: number } | null
+}
+
+/** The regression that an attempt has to confirm or rule out. */
+export interface EarlierRegression {
+  readonly signal: string
+  readonly route: string | null
+  /** The age of that attempt when it regressed, and when its failure began if that was gross. */
+  readonly ageMs: number
+  readonly onsetMs: number | null
+  /** Whether most of its errors were on routes that the old version serves. */
+  readonly wasOnOldRoutes: boolean
+}
+
 export interface Analysis extends Precedent, Attempts {
   readonly state: AnalysisState
   readonly method: 'baseline' | 'split'
   /** The observed time in this state. Clock changes and daemon downtime do not count. */
   readonly elapsedMs: number
+  /** The observed time for which the release has served in this attempt, until it regressed. */
+  readonly ageMs: number
+  /** For how long a finding has waited for this node's turn to test the old version; else null. */
+  readonly waitedMs: number | null
+  /** Null if the node does not, or no longer, look for a gross failure. */
+  readonly gross: GrossCheck | null
   /** The `elapsedMs` at which the warm-up ended; null until then. */
   readonly warmedUpMs: number | null
   /**
@@ -71,8 +113,7 @@ export interface Analysis extends Precedent, Attempts {
    * start does not explain it, so the next attempt only has to rule out a coincidence.
    */
   readonly lastingSignal: string | null
-  /** The signal and route of the regression that this attempt has to confirm or rule out. */
-  readonly repeats: { readonly signal: string; readonly route: string | null } | null
+  readonly repeats: EarlierRegression | null
   /** The signals in which the old version was already worse than usual before the release began. */
   readonly earlierFaults: readonly string[]
   /** How much longer a version that has its result is watched for a late regression. */
@@ -121,7 +162,8 @@ export interface AnalysisWindow {
 }
 
 export function enter(analysis: Analysis, state: AnalysisState): Analysis {
-  return { ...analysis, state, elapsedMs: 0, windows: 0, watchMs: 0, recent: emptySample }
+  const times = { elapsedMs: 0, watchMs: 0, waitedMs: null }
+  return { ...analysis, ...times, state, windows: 0, recent: emptySample }
 }
 
 export const endedChecks = { resources: null, outputs: [], activity: null, question: null } as const

@@ -17,6 +17,7 @@ import {
   enter,
   regress,
   type Analysis,
+  type EarlierRegression,
   type Precedent,
   type Verification,
   type AnalysisWindow
@@ -42,7 +43,10 @@ import {
   type PeerAnswers
 } from './declared/observe.ts'
 import { beginOutputChecks, outputSignal, restarted } from './error-output.ts'
+import { failsOldRoutes } from './failure-scopes.ts'
 import { isIgnored, type AnalysisContext } from './finding.ts'
+import { beginGrossCheck, followStreaks, hasFreshFailures } from './gross-failure.ts'
+import { answerGrossFailure } from './gross-response.ts'
 import {
   activitySignal,
   beginActivityCheck,
@@ -164,7 +168,10 @@ export function followInstallation(canary: Canary, installation: Installation): 
   if (analysis.state === 'regressed')
     return { ...attempt, analysis: afterRollback(analysis, installation.context(attempt)) }
   if (!isWatching(analysis)) return attempt
-  return { ...attempt, analysis: { ...analysis, ...endedChecks, watchMs: 0 } }
+  return {
+    ...attempt,
+    analysis: { ...enter(analysis, analysis.state), ...endedChecks, gross: null }
+  }
 }
 
 function beginAttempt(
@@ -209,6 +216,7 @@ function beginAttempt(
   const analysis = beginAnalysis(last && { ...last, baseline }, baseline, settings, {
     ...precedent,
     verifies,
+    gross: isCompared && upgrade.previous !== '' ? beginGrossCheck(retried) : null,
     declared: declaration && beginDeclared(declaration, old, retried?.declared ?? null, settings),
     earlierFaults: earlierFaultsOf(atBeginning, reference, settings),
     replaced: replacedVersion(
@@ -239,9 +247,9 @@ export function withoutSplit(attempt: Attempt, settings: AnalysisSettings): Atte
 
 /** Whether a version that has its result is still compared with the old one. */
 function isWatching(analysis: Analysis): boolean {
+  const watchesRequests = analysis.watchMs > 0 || analysis.gross !== null
   return (
-    hasPassed(analysis) &&
-    (analysis.watchMs > 0 || hasProcessChecks(analysis) || hasOpenPause(analysis))
+    hasPassed(analysis) && (watchesRequests || hasProcessChecks(analysis) || hasOpenPause(analysis))
   )
 }
 
@@ -254,6 +262,7 @@ export function nextWindowMs(analysis: Analysis, settings: AnalysisSettings): nu
   if (isUndecided(analysis)) return settings.windowMs
   if (!isWatching(analysis)) return null
   if (analysis.activity !== null || holdOf(analysis) !== null) return settings.windowMs
+  if (analysis.waitedMs !== null || hasFreshFailures(analysis, settings)) return settings.windowMs
   // Without traffic, the check of resources is all that precedes the node's report.
   const isYoung = (analysis.resources?.ageMs ?? Infinity) < settings.periodMs
   return isYoung && analysis.watchMs === 0 ? settings.windowMs : settings.watchWindowMs
@@ -310,6 +319,27 @@ function runChecks(attempt: Attempt, window: JudgedWindow, settings: AnalysisSet
   // A stalled daemon must not use up the period in a few windows.
   const maxMs = isDraining(attempt.analysis, old.requests - sample.requests) ? 0 : 1.5 * intervalMs
   const durationMs = Math.min(window.durationMs, maxMs)
+  const requests = { old, new: sample, durationMs }
+  const { analysis: before } = attempt
+  if (before.state !== 'measuring' && !hasPassed(before))
+    return compare(attempt, window, requests, settings)
+  const aged = followStreaks({ ...before, ageMs: before.ageMs + durationMs }, requests, settings)
+  const judged = compare({ ...attempt, analysis: aged }, window, requests, settings).analysis
+  const { context } = window
+  return {
+    ...attempt,
+    analysis: answerGrossFailure(aged, judged, { durationMs, context }, settings)
+  }
+}
+
+/** Runs the checks that compare the two versions. */
+function compare(
+  attempt: Attempt,
+  window: JudgedWindow,
+  requests: AnalysisWindow,
+  settings: AnalysisSettings
+): Attempt {
+  const { old, new: sample, durationMs } = requests
   const { analysis: before } = attempt
   if (before.signal === verifySignal)
     return { ...attempt, analysis: awaitNextRun(before, durationMs) }
@@ -336,7 +366,6 @@ function runChecks(attempt: Attempt, window: JudgedWindow, settings: AnalysisSet
   const tested = checkDeclared(before, work, settings, context)
   const checked = hasProcessChecks(tested) ? checkProcesses(tested, processes, settings) : tested
   if (checked.signal !== before.signal) return { ...attempt, analysis: checked }
-  const requests = { old, new: sample, durationMs }
   return { ...attempt, analysis: observeWindow(checked, requests, settings, context) }
 }
 
@@ -435,6 +464,13 @@ function isDraining(analysis: Analysis, oldSurplus: number): boolean {
   return analysis.state === 'measuring' && !usesSplit(analysis) && oldSurplus > 0
 }
 
+function regressionOf(analysis: Analysis): EarlierRegression | null {
+  const { signal, route, ageMs, gross, canary, baseline, control } = analysis
+  if (signal === null) return null
+  const wasOnOldRoutes = failsOldRoutes(canary, [baseline, control])
+  return { signal, route, ageMs, onsetMs: gross?.found?.onsetMs ?? null, wasOnOldRoutes }
+}
+
 /** Starts an attempt. `previous` is the analysis of the last attempt with the same release. */
 export function beginAnalysis(
   previous: Analysis | null,
@@ -449,6 +485,7 @@ export function beginAnalysis(
         | 'activity'
         | 'oldWorkers'
         | 'declared'
+        | 'gross'
         | 'earlierFaults'
         | 'replaced'
       > & {
@@ -469,9 +506,12 @@ export function beginAnalysis(
     isFirstStage,
     isFirstNode,
     elapsedMs: 0,
+    ageMs: 0,
+    waitedMs: null,
+    gross: start.gross ?? null,
     warmedUpMs: null,
     lastingSignal: retried !== null && retried.confirmations > 0 ? retried.lastingSignal : null,
-    repeats: retried?.signal ? { signal: retried.signal, route: retried.route } : null,
+    repeats: retried && regressionOf(retried),
     earlierFaults: retried?.earlierFaults ?? start.earlierFaults ?? [],
     watchMs: 0,
     windows: 0,

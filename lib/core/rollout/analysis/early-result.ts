@@ -66,6 +66,12 @@ export function earlyResultsOf(
   return needsMore ? settings.retryResults : settings.firstResults
 }
 
+/** How much longer a second attempt must last to outlive the first, with a margin for a timer that differs. */
+export function leftToOutlastMs({ repeats, confirmations, ageMs }: Analysis): number {
+  if (repeats === null || confirmations === 0) return 0
+  return 1.1 * repeats.ageMs - ageMs
+}
+
 /** Whether resource use or error output is high, and the next comparison will tell if that lasts. */
 export function isRising({ resources, outputs, question }: Analysis): boolean {
   if (question !== null) return false

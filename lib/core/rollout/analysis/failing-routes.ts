@@ -12,7 +12,7 @@ import { quantileMs } from './histogram.ts'
 import { referenceOf } from './measuring.ts'
 import { isUserRoute } from './routes.ts'
 import { emptyRoute, requestsOf } from './sample.ts'
-import { minBadRequests, refusalSignal, type Signal } from './signal.ts'
+import { minBadRequests, newPathSignal, refusalSignal, type Signal } from './signal.ts'
 
 type Measure =
   | { readonly name: string; readonly count: 'failures' | 'unanswered' | 'refusals' }
@@ -21,6 +21,7 @@ type Measure =
 /** By the name of a signal of requests. */
 const measures = new Map<string, Measure>([
   ['errors', { name: 'failed', count: 'failures' }],
+  [newPathSignal, { name: 'failed', count: 'failures' }],
   ['unanswered requests', { name: 'unanswered', count: 'unanswered' }],
   [refusalSignal, { name: 'refused', count: 'refusals' }],
   ['p50 latency', { name: 'p50', quantile: 0.5 }],
@@ -67,7 +68,7 @@ function affectedRoutes(
   signal: Pick<Signal, 'name' | 'route'>
 ): readonly Required<Omit<RouteChange, 'others' | 'alias'>>[] {
   const measure = measures.get(signal.name)
-  if (measure === undefined) return []
+  if (measure === undefined || (signal.name === newPathSignal && signal.route === null)) return []
   const before = referenceOf(analysis).routes
   return [...analysis.canary.routes]
     .flatMap(([name, counts]) => {

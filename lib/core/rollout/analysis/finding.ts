@@ -14,6 +14,7 @@ import { peerSignal } from './declared/checks.ts'
 import { describeOutputRise, outputSignal, outputSignals } from './error-output.ts'
 import { activitySignal } from './idle-workers.ts'
 import { requestSignalKind } from './signal.ts'
+import type { Members } from './turns.ts'
 import { verifySignal } from './verification.ts'
 
 /** What the caller knows besides its measurements. */
@@ -35,8 +36,12 @@ export interface AnalysisContext
   readonly accepted: readonly BlameSignal[]
   /** Whether a `widen` has answered a question about the release. */
   readonly isAnswered?: boolean
-  /** The analysis adds this fact itself. */
+  /** What the other members say about the release. Without it, the node waits for nobody. */
+  readonly members?: () => Members
+  /** The analysis adds these facts itself. */
   readonly isOldVersionNoBetter?: boolean
+  readonly isGross?: boolean
+  readonly hasReturnedOnNewRoutes?: boolean
 }
 
 /** The kind of the regression that an analysis has found. */
@@ -99,6 +104,8 @@ function analysisFacts(
     oldVersion: seen.of === 'old-nodes-too' ? 'fails' : untested,
     symptom: 'symptom' in seen ? seen.symptom : seen.of === 'variables' ? 'lasting' : 'present',
     isOldVersionNoBetter: context.isOldVersionNoBetter === true,
+    isGross: context.isGross === true,
+    hasReturnedOnNewRoutes: context.hasReturnedOnNewRoutes === true,
     isHotfix,
     isRollback,
     isUnconfirmedOnFollower: seen.of === 'follower' && isCompleted,

@@ -53,7 +53,11 @@ const route = json.object<RouteCounts>({
   late: ['late', json.count],
   broken: ['broken', json.optional(json.count)],
   latency: ['latency', shortHistogram],
-  grpc: ['grpc', json.optional(json.record(json.count))]
+  grpc: ['grpc', json.optional(json.record(json.count))],
+  paths: [
+    'paths',
+    json.optional(json.record(json.struct({ failures: json.count, refusals: json.count })))
+  ]
 })
 
 const sample = json.object<Sample>({
@@ -171,7 +175,31 @@ const question = json.struct({
   limitMs: json.nullable(json.number)
 })
 
-const regression = json.struct({ signal: json.string, route: json.nullable(json.string) })
+const regression = json.struct({
+  signal: json.string,
+  route: json.nullable(json.string),
+  ageMs: json.withDefault(json.number, 0),
+  onsetMs: json.withDefault(json.nullable(json.number), null),
+  wasOnOldRoutes: json.withDefault(json.boolean, true)
+})
+
+const streak = json.struct({
+  failed: json.number,
+  requests: json.number,
+  earlier: json.number,
+  onsetMs: json.number,
+  lastMs: json.number,
+  recovered: json.number
+})
+
+const gross = json.struct({
+  streaks: map(streak),
+  sample,
+  unsteadyUntilMs: json.number,
+  oldBugs: json.array(json.string),
+  isWaiting: json.boolean,
+  found: json.nullable(json.struct({ scope: json.string, onsetMs: json.number }))
+})
 
 const tally = json.struct({ failed: json.number, requests: json.number })
 
@@ -207,6 +235,9 @@ const storedAnalysis = json.object<StoredAnalysis>({
   isFirstStage: ['isFirstStage', json.withDefault(json.boolean, true)],
   isFirstNode: ['isFirstNode', json.withDefault(json.boolean, true)],
   elapsedMs: ['elapsedMs', json.number],
+  ageMs: ['ageMs', json.withDefault(json.number, 0)],
+  waitedMs: ['waitedMs', json.withDefault(json.nullable(json.number), null)],
+  gross: ['gross', json.withDefault(json.nullable(gross), null)],
   warmedUpMs: ['warmedUpMs', json.withDefault(json.nullable(json.number), null)],
   lastingSignal: ['lastingSignal', json.withDefault(json.nullable(json.string), null)],
   repeats: ['repeats', json.withDefault(json.nullable(regression), null)],

@@ -6,7 +6,8 @@ import {
   hasDeclaredChecks,
   hasDeclaredPass
 } from './declared/checks.ts'
-import { mayEndEarly, mayEndUnmeasured } from './early-result.ts'
+import { leftToOutlastMs, mayEndEarly, mayEndUnmeasured } from './early-result.ts'
+import { isFailingGrossly } from './gross-failure.ts'
 import { userOutcomes, wasBroken } from './routes.ts'
 import { addSamples, emptySample, isEmpty, type Sample } from './sample.ts'
 import {
@@ -41,7 +42,7 @@ const noEvidence: Analysis['evidence'] = new Map()
 
 /** Restarts the measurement without a split. */
 export function compareWithBaseline(analysis: Analysis, settings: AnalysisSettings): Analysis {
-  const { baseline } = analysis
+  const { baseline, gross } = analysis
   const cleared: Analysis = {
     ...enter(analysis, 'measuring'),
     method: 'baseline',
@@ -49,15 +50,21 @@ export function compareWithBaseline(analysis: Analysis, settings: AnalysisSettin
     canary: emptySample,
     control: emptySample,
     evidence: noEvidence,
+    gross: gross && { ...gross, streaks: new Map(), isWaiting: false, found: null },
     signal: null,
     route: null
   }
   const canJudge =
     analysis.verification !== null ||
+    repeatsGrossFailure(analysis) ||
     hasDeclaredChecks(analysis) ||
     isMeasurable(baseline, settings) ||
     (settings.policy !== 'require' && signalsFor(baseline, settings).length > 0)
   return canJudge ? cleared : enter(cleared, 'not-measured')
+}
+
+function repeatsGrossFailure({ repeats }: Analysis): boolean {
+  return (repeats?.onsetMs ?? null) !== null
 }
 
 /**
@@ -109,15 +116,32 @@ export function measure(
     return { ...observed, limit: Math.max(observed.limit, gross) }
   }
   const hasData = !isEmpty(window.new) && !(isSplit && isEmpty(window.old))
+  const evidence = addWindow(current, signals, counted)
+  const isReturning = evidence.size > 0 && awaitsLateSymptom(current, settings)
   const analysis = {
     ...current,
-    evidence: addWindow(current, signals, counted),
+    evidence,
+    recent: isReturning ? addSamples(current.recent, window.new) : emptySample,
     elapsedMs: current.elapsedMs + window.durationMs,
     windows: current.windows + (hasData ? 1 : 0),
     canary: addSamples(current.canary, window.new),
     control: isSplit ? addSamples(current.control, window.old) : current.control
   }
+  const returned = isReturning && findRegression(sinceOnset(analysis), signals, settings)
+  if (returned && returned.signal === analysis.repeats?.signal) return returned
   return findRegression(analysis, signals, settings) ?? conclude(analysis, signals, settings)
+}
+
+/** Whether a second attempt has warmed up, and has yet to reach the age at which the first regressed. */
+function awaitsLateSymptom(analysis: Analysis, { maxWarmUpMs }: AnalysisSettings): boolean {
+  const { warmedUpMs, repeats, method } = analysis
+  const isLate = (repeats?.ageMs ?? 0) > 2 * maxWarmUpMs && method === 'baseline'
+  return isLate && warmedUpMs !== null && leftToOutlastMs(analysis) > 0
+}
+
+/** The good requests before a late regression would hide it. */
+function sinceOnset(analysis: Analysis): Analysis {
+  return { ...analysis, method: 'baseline', canary: analysis.recent, control: emptySample }
 }
 
 /**
@@ -245,6 +269,7 @@ function conclude(
 ): Analysis {
   const { elapsedMs, canary, windows } = analysis
   if (awaitsVerification(analysis)) return analysis
+  if (isFailingGrossly(analysis, settings) || leftToOutlastMs(analysis) > 0) return analysis
   if (awaitsPeers(analysis) || awaitsReadings(analysis, settings)) return analysis
   if (elapsedMs < settings.periodMs && !mayEndEarly(analysis, settings)) return analysis
   const isLater = hasPassedElsewhere(analysis, settings)
@@ -270,11 +295,17 @@ function conclude(
   const isOver = elapsedMs >= settings.periodMs
   if (analysis.method === 'split')
     return isOver ? compareWithBaseline(analysis, settings) : analysis
+  // Without a baseline, a few successes show that a gross failure has not returned.
+  const { good } = userOutcomes(canary)
+  const isRefuted = repeatsGrossFailure(analysis) && good >= minRequests
+  const isUntried = repeatsGrossFailure(analysis) && good < minBadRequests
   const mayGiveUp =
-    settings.policy !== 'require' && (isOver || mayEndUnmeasured(analysis, settings))
+    settings.policy !== 'require' && (isOver || isRefuted || mayEndUnmeasured(analysis, settings))
   // A regression is ruled out only by a measurement, however long the traffic takes to return.
   const mustMeasureAgain =
-    signals.some(({ name }) => name === analysis.repeats?.signal) && !wasBroken(analysis.baseline)
+    (signals.some(({ name }) => name === analysis.repeats?.signal) &&
+      !wasBroken(analysis.baseline)) ||
+    (isUntried && analysis.repeats?.signal === 'errors')
   return mayGiveUp && !mustMeasureAgain ? accept(analysis, 'not-measured', settings) : analysis
 }
 
@@ -329,6 +360,5 @@ export function watch(
   const watchMs = Math.max(0, before.watchMs - durationMs)
   const analysis = { ...before, windows, evidence, recent, watchMs }
   if (isCalm) return analysis
-  const late: Analysis = { ...analysis, method: 'baseline', canary: recent, control: emptySample }
-  return findRegression(late, signals, settings) ?? analysis
+  return findRegression(sinceOnset(analysis), signals, settings) ?? analysis
 }

@@ -11,7 +11,14 @@ import type { Analysis } from './analysis.ts'
 import type { History } from './baseline.ts'
 import { awaitsPeers, awaitsReadings } from './declared/checks.ts'
 import { isPastUsualWarmUp, suspectedSignal } from './doubt.ts'
-import { isCheckingWorkers, earlyResultsOf, isRising, mayEndUnmeasured } from './early-result.ts'
+import {
+  earlyResultsOf,
+  isCheckingWorkers,
+  isRising,
+  leftToOutlastMs,
+  mayEndUnmeasured
+} from './early-result.ts'
+import { isFailingGrossly } from './gross-failure.ts'
 import { userOutcomes } from './routes.ts'
 import { awaitsVerification, isVerified } from './verification.ts'
 
@@ -50,8 +57,10 @@ export function awaitedEvidence(
   const looksWorse = suspectedSignal(analysis, settings) !== null
   // A first attempt prolongs its warm-up only because the version looks worse.
   const isProlonged = state === 'measuring' && warmedUpMs === null && analysis.attempt === 1
+  const isPastWarmUp = analysis.ageMs > settings.minWarmUpMs
   const isInDoubt = isPastUsualWarmUp(analysis, settings) && (looksWorse || isProlonged)
-  if (isInDoubt || isRising(analysis)) return untimed('doubt')
+  const isFailing = isFailingGrossly(analysis, settings) && isPastWarmUp
+  if (isInDoubt || isFailing || isRising(analysis)) return untimed('doubt')
   if (awaitsWorkers) return untimed('workers')
   const hasPass = isVerified(analysis)
   if (state === 'not-measured' || !(hasPass || isMeasuredAt(rate, settings))) return untimed('idle')
@@ -59,6 +68,9 @@ export function awaitedEvidence(
   const counted = Math.max(requests, mayEndUnmeasured(analysis, settings) ? minRequests : 0)
   const progress = { rate: hasPass ? Infinity : rate, requests: counted, elapsedMs, warmedUpMs }
   const next = nextResult(settings, earlyResultsOf(analysis, settings), progress)
+  const outlastMs = leftToOutlastMs(analysis)
+  if (!looksWorse && outlastMs > Math.max(0, next.leftMs))
+    return { kind: 'time', requests, needed: 0, leftMs: Math.round(outlastMs) }
   // It would have passed by now if nothing looked worse.
   if (next.leftMs <= 0) return untimed('doubt')
   const needed = hasPass || (requests < counted && next.needed <= counted) ? 0 : next.needed

@@ -1,6 +1,7 @@
 /** A regression in spite of which the node keeps the release, blocks the rollout and asks the signers. */
-import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import { endedChecks, enter, type Analysis } from './analysis.ts'
+import { allRoutes, failsOldRoutes } from './failure-scopes.ts'
 import { blameFor, blameSignalOf, lastingAction, type AnalysisContext } from './finding.ts'
 import { isOldVersionNoBetter, wasWorse } from './replaced-version.ts'
 import { analysisView } from './view.ts'
@@ -11,9 +12,20 @@ export function withOldVersion(
   analysis: Analysis,
   settings: AnalysisSettings
 ): AnalysisContext {
-  return isOldVersionNoBetter(analysis, settings)
-    ? { ...context, isOldVersionNoBetter: true }
-    : context
+  const facts = {
+    isOldVersionNoBetter: isOldVersionNoBetter(analysis, settings),
+    isGross: Boolean(analysis.gross?.found),
+    hasReturnedOnNewRoutes: hasReturnedOnNewRoutes(analysis)
+  }
+  return Object.values(facts).includes(true) ? { ...context, ...facts } : context
+}
+
+function hasReturnedOnNewRoutes(analysis: Analysis): boolean {
+  const { signal, confirmations, repeats, canary, baseline, gross } = analysis
+  if (signal !== 'errors' || confirmations === 0 || repeats?.wasOnOldRoutes !== false) return false
+  // A quiet app's few requests do not show which routes are new.
+  if (gross?.found?.scope === allRoutes && baseline.requests < minRequests) return false
+  return !failsOldRoutes(canary, [baseline])
 }
 
 /** Call it after each step of an analysis, which has led from `before` to `analysis`. */
@@ -46,8 +58,13 @@ export function followQuestion(
 }
 
 function reasonOf({ replaced }: Analysis, context: AnalysisContext): string {
-  if (replaced === undefined || context.isOldVersionNoBetter !== true)
-    return 'which a crawler can cause too'
+  if (replaced === undefined || context.isOldVersionNoBetter !== true) {
+    if (context.hasReturnedOnNewRoutes === true)
+      return 'on a new route that has also worked, so that a service may be at fault'
+    return context.isGross === true
+      ? 'and the node cannot roll back to test the previous version'
+      : 'which a crawler can cause too'
+  }
   return wasWorse(replaced)
     ? 'but the previous version failed more requests'
     : 'as on the previous version, which never passed'
@@ -55,6 +72,7 @@ function reasonOf({ replaced }: Analysis, context: AnalysisContext): string {
 
 /** Nothing is watched afterwards, since every check would find the accepted regression again. */
 function accept(analysis: Analysis, decidedBy: string): Analysis {
-  const ended = { ...endedChecks, declared: null, verification: null, signal: null, route: null }
+  const checks = { ...endedChecks, declared: null, verification: null, gross: null }
+  const ended = { ...checks, signal: null, route: null }
   return { ...enter(analysis, 'passed'), ...ended, decidedBy }
 }

@@ -3,7 +3,9 @@ import { isLastAttempt } from '../../blame/attempts.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis, AnalysisWindow } from './analysis.ts'
 import { attribute, attributeWithoutRollback, type Recovery } from './attribution.ts'
+import { allRoutes } from './failure-scopes.ts'
 import type { AnalysisContext } from './finding.ts'
+import { isSameAge } from './gross-failure.ts'
 import { addSamples, emptySample, type Sample } from './sample.ts'
 import { isClearlyBeyond, type Observation } from './sequential-test.ts'
 import { minBadRequests } from './signal.ts'
@@ -11,6 +13,8 @@ import { regressedSignal, signalsOf } from './split.ts'
 import { isAbove, type Tally } from './usual.ts'
 
 const recoveryWindows = 6
+/** If all routes have failed, so many windows can show that the rollback has helped. */
+const quickRecoveryWindows = 3
 const failedRequestSignals = new Set(['errors', 'unanswered requests'])
 
 export function observeOldVersion(
@@ -85,7 +89,9 @@ function checkRecovery(
   if (signal === null || signal.observe(sample).total === 0) return [analysis, null]
   const recent = addSamples(analysis.recent, sample)
   const windows = analysis.windows + 1
-  if (windows < recoveryWindows) return [{ ...analysis, recent, windows }, null]
+  const pending = [{ ...analysis, recent, windows }, null] as const
+  const isQuick = analysis.state === 'verifying' && analysis.gross?.found?.scope === allRoutes
+  if (windows < recoveryWindows && !(isQuick && windows === quickRecoveryWindows)) return pending
   const checked = { ...analysis, recent: emptySample, windows: 0 }
   const regression = signal.observe(analysis.canary)
   const now = signal.observe(recent)
@@ -102,12 +108,22 @@ function checkRecovery(
       ? [{ ...checked, lastingSignal: null }, 'fails-otherwise']
       : [checked, 'recovered']
   }
+  if (windows < recoveryWindows) return pending
   const isCold =
     signal.duringWarmUp === 'nothing'
       ? analysis.elapsedMs < settings.maxWarmUpMs
-      : analysis.elapsedMs < settings.minWarmUpMs && share < badShare(regression) / 2
+      : analysis.elapsedMs < settings.minWarmUpMs &&
+        share < badShare(regression) / 2 &&
+        !mayComeAndGo(analysis, settings)
   // A later recovery may be the end of an outage, and not the effect of the rollback.
   return [{ ...checked, lastingSignal: null }, isCold ? null : 'affected']
+}
+
+/** A late failure that returns at another age may be that of a service, which has recovered just after the rollback. */
+function mayComeAndGo(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const onsetMs = analysis.gross?.found?.onsetMs ?? 0
+  const isLate = analysis.confirmations > 0 && onsetMs > settings.minWarmUpMs
+  return isLate && !isSameAge(analysis, onsetMs, settings)
 }
 
 /** `old` is what an unproven version was like before the switch. */

@@ -1,8 +1,11 @@
 import { combineGrpcCounts } from '../../records/grpc-status.ts'
 import {
+  failingPathsMax,
   maxRoutes,
   type AppMeasurement,
+  type FailingPaths,
   type MetricTotals,
+  type OutcomeTotals,
   type RouteCounts
 } from '../../records/measurement.ts'
 import { addHistograms, countFrom, histogramBetween, type Histogram } from './histogram.ts'
@@ -85,7 +88,21 @@ export function addRouteCounts(a: RouteCounts, b: RouteCounts): RouteCounts {
     latency: addHistograms(a.latency, b.latency),
     ...brokenField((a.broken ?? 0) + (b.broken ?? 0))
   }
-  return (a.grpc ?? b.grpc) ? { ...sum, grpc: combineGrpcCounts(a.grpc, b.grpc, 1) } : sum
+  const all = (a.paths ?? b.paths) ? { ...sum, paths: combinePaths(a.paths, b.paths, 1) } : sum
+  return (a.grpc ?? b.grpc) ? { ...all, grpc: combineGrpcCounts(a.grpc, b.grpc, 1) } : all
+}
+
+/** The sum or the difference, of the paths with the most failures. */
+function combinePaths(a: FailingPaths = {}, b: FailingPaths = {}, sign: 1 | -1): FailingPaths {
+  const entries = Object.keys({ ...a, ...b }).map((name) => {
+    const count = (key: 'failures' | 'refusals'): number =>
+      Math.max(0, (a[name]?.[key] ?? 0) + sign * (b[name]?.[key] ?? 0))
+    return [name, { failures: count('failures'), refusals: count('refusals') }] as const
+  })
+  const worst = entries
+    .filter(([, { failures, refusals }]) => failures + refusals > 0)
+    .toSorted(([, one], [, other]) => other.failures - one.failures)
+  return Object.fromEntries(worst.slice(0, failingPathsMax))
 }
 
 function brokenField(broken: number): Pick<RouteCounts, 'broken'> {
@@ -165,7 +182,7 @@ function routesBetween(before: RouteTotals, after: RouteTotals): Sample['routes'
   const routes = new Map<string, RouteCounts>()
   for (const [name, totals] of Object.entries(after)) {
     const old = earlier.get(name) ?? emptyRoute
-    const increase = (key: Exclude<keyof RouteCounts, 'latency' | 'broken' | 'grpc'>): number =>
+    const increase = (key: keyof OutcomeTotals | 'late'): number =>
       Math.max(0, totals[key] - old[key])
     const outcomes = {
       successes: increase('successes'),
@@ -178,7 +195,9 @@ function routesBetween(before: RouteTotals, after: RouteTotals): Sample['routes'
     if (answered + outcomes.unanswered === 0) continue
     const latency = histogramBetween(old.latency, totals.latency)
     const calls = totals.grpc && { grpc: combineGrpcCounts(totals.grpc, old.grpc, -1) }
-    routes.set(name, { ...outcomes, late: Math.min(answered, increase('late')), latency, ...calls })
+    const paths = totals.paths && { paths: combinePaths(totals.paths, old.paths, -1) }
+    const late = Math.min(answered, increase('late'))
+    routes.set(name, { ...outcomes, late, latency, ...calls, ...paths })
   }
   return routes
 }

@@ -1,7 +1,8 @@
 /** The comparison of two versions that serve at the same time. */
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis } from './analysis.ts'
-import type { Observation } from './sequential-test.ts'
+import { grossSignal } from './gross-failure.ts'
+import { isBeyondLimit, type Observation } from './sequential-test.ts'
 import { newPathSignal, type Signal } from './signal.ts'
 import { signalsFor } from './signals.ts'
 
@@ -28,7 +29,10 @@ export function signalsOf(
 export function regressedSignal(analysis: Analysis, settings: AnalysisSettings): Signal | null {
   const matches = ({ name, route }: Signal): boolean =>
     name === analysis.signal && route === analysis.route
-  return signalsOf(analysis, settings).find(matches) ?? null
+  const signal = signalsOf(analysis, settings).find(matches) ?? null
+  // A gross failure can be on routes of which the baseline knows too little.
+  const showsIt = signal !== null && isBeyondLimit(signal.observe(analysis.canary))
+  return showsIt ? signal : (grossSignal(analysis) ?? signal)
 }
 
 /** A signal over the whole attempt. */

@@ -41,7 +41,9 @@ export function analysisView(
   const before = ratesOf(referenceOf(analysis))
   const after = ratesOf(analysis.canary)
   const figures = declared?.finding ? ` (${declared.finding})` : findingOf(analysis)
-  const name = describeSignal(signal ?? 'traffic', route, referenceOf(analysis), analysis.canary)
+  const isNewPath = signal === newPathSignal && route !== null
+  const shown = isNewPath ? 'errors' : (signal ?? 'traffic')
+  const name = describeSignal(shown, route, referenceOf(analysis), analysis.canary)
   const regression = (where: string): string =>
     `${sentences.regression}${name}${route === null ? '' : ` on ${where}`}${figures}`
   const gaps = signal === null ? declaredGaps(declared).join(', ') : ''
@@ -91,7 +93,11 @@ export function describeQuestion({ text, limitMs }: BlockingFinding): string {
 }
 
 function stateText(analysis: Analysis, regression: string, unmeasured: string | null): string {
-  const { state, method, attempt, confirmations } = analysis
+  const { state, method, attempt, confirmations, waitedMs, decidedBy } = analysis
+  if (waitedMs !== null)
+    return decidedBy === 'outage-elsewhere'
+      ? 'requests fail, and the old version fails too on another member: waiting for recovery'
+      : 'requests fail: waiting for one member to check the old version'
   const texts: Record<AnalysisState, string> = {
     measuring: `measuring${method === 'split' ? ' with split traffic' : ''}${attempt > 1 ? `, attempt ${attempt}` : ''}`,
     regressed: `${regression}, not rolled back`,
@@ -161,6 +167,8 @@ function findingOf(analysis: Analysis): string {
   if (signal === '4xx or empty responses') parts = shares('refusals')
   else if (signal === 'unanswered requests') parts = shares('unanswered')
   else if (signal === 'errors' && route !== null) parts = shares('failures')
+  else if (signal === newPathSignal && route !== null)
+    parts = [`a path that has never worked, ${countsOf(analysis.canary).failures} failed requests`]
   else if (signal === newPathSignal) {
     const tallies = [referenceOf(analysis), analysis.canary].map((one) =>
       tallyOf(one, unmatchedRoute)

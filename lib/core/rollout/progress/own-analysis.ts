@@ -14,7 +14,7 @@ export function analysisOutcome(
   context: RolloutContext
 ): 'measured' | 'unmeasured' | 'pending' | 'fail' {
   const state = ownState(context)
-  if (state !== null && awaitsWorkers(context)) return 'pending'
+  if (state !== null && isInDoubt(context)) return 'pending'
   if (state === 'passed') return 'measured'
   if (state === 'failed') return 'fail'
   // A result that nobody waits for can still halt the rollout. Every plan waits for `verify`.
@@ -26,20 +26,19 @@ export function analysisOutcome(
   return hasNoData && !requiresData(context) ? 'unmeasured' : 'pending'
 }
 
-/** Even a hotfix waits for workers that are in doubt, but only on its first node. */
-function awaitsWorkers({ input, facts }: RolloutContext): boolean {
-  if (input.node.analysis?.isCheckingWorkers !== true) return false
+/** Even a hotfix waits for workers or requests that may be failing, but only on its first node. */
+function isInDoubt({ input, facts }: RolloutContext): boolean {
+  const { analysis } = input.node
+  if (analysis?.isCheckingWorkers !== true && analysis?.isFailing !== true) return false
   const { isImmediate, isHotfix } = facts.rollout.rules
-  return !isImmediate || (isHotfix && input.node.analysis.isFirstNode === true)
+  return !isImmediate || (isHotfix && analysis.isFirstNode === true)
 }
 
 /** Whether the analysis of the release is under way here, in any attempt. */
 export function isAnalysing(context: RolloutContext): boolean {
   const state = ownState(context)
   if (state === null) return false
-  return (
-    awaitsWorkers(context) || !['passed', 'not-measured', 'failed', 'inconclusive'].includes(state)
-  )
+  return isInDoubt(context) || !['passed', 'not-measured', 'failed', 'inconclusive'].includes(state)
 }
 
 export function isAbstaining(context: RolloutContext): boolean {
@@ -60,6 +59,10 @@ export function oldVersionBlock(context: RolloutContext): CheckOutcome | null {
       'it did not work here, which an outage can cause too; the old version is being observed'
     )
   const state = ownState(context)
+  if (state !== null && input.node.analysis?.awaitsOtherAttempt === true) {
+    const text = `${sentences.rolledBack} a regression: another member makes the second attempt`
+    return result(false, text, 'rolled-back')
+  }
   if (state !== 'regressed' && state !== 'verifying' && state !== 'outage') return null
   const text = `${sentences.rolledBack} a regression: it is retried when the old version has recovered`
   return result(false, text, 'rolled-back')

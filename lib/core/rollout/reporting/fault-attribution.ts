@@ -48,9 +48,10 @@ export function hasUnexplainedFailure({ input: { node }, facts }: RolloutContext
   return node.unexplained !== undefined && equal(node.unexplained.release, facts.id)
 }
 
-/** Whether the release has measured worse here, and so has the old version. */
-function isInOutage({ input: { node }, facts }: RolloutContext): boolean {
-  return node.analysis?.state === 'outage' && equal(node.analysis.release, facts.id)
+/** Whether the release has measured so badly here, or for so long, that an earlier success is in doubt. */
+function hasOpenRegression({ input: { node }, facts }: RolloutContext): boolean {
+  if (!node.analysis || !equal(node.analysis.release, facts.id)) return false
+  return node.analysis.state === 'outage' || node.analysis.isSuspect === true
 }
 
 /**
@@ -64,7 +65,7 @@ export function blocksForFailure(
 ): boolean {
   if (!isUnderWay(run) || run.failedTries > 0) return false
   // The others do not count a node that has withdrawn and is on the old version.
-  if ((seq >= reportSeq.success || hasWithdrawn(run)) && isInOutage(context)) return true
+  if ((seq >= reportSeq.success || hasWithdrawn(run)) && hasOpenRegression(context)) return true
   if (!hasUnexplainedFailure(context)) return false
   const marginMs = context.facts.rollout.policy.time.reportMs / 2
   return (

@@ -184,6 +184,12 @@ export interface NodeFacts {
     readonly isRising?: boolean
     /** Jobs may be failing or waiting, and the next comparisons will tell. */
     readonly isCheckingWorkers?: boolean
+    /** Requests have begun to fail grossly, and the next windows will tell if that lasts. */
+    readonly isFailing?: boolean
+    /** The node has rolled back after a gross failure, or has seen a symptom end with its rollback. */
+    readonly isSuspect?: boolean
+    /** Another member makes the second attempt. */
+    readonly awaitsOtherAttempt?: boolean
     /** No node had succeeded when it began. */
     readonly isFirstNode?: boolean
     /** The release's `verify` command has yet to end. */

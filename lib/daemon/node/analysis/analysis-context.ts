@@ -24,13 +24,13 @@ import {
 } from '../../../core/records/authority/pace-extension.ts'
 import { awaitsOldVersion } from '../../../core/rollout/analysis/attribution.ts'
 import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
-import type { StatusReport } from '../../../core/records/status-report.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
 import type { AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
 import { widenedToAllMs } from '../../../core/trust/queries/release-permission.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
+import type { KnownStatus } from '../../../net/gossip/status/status-table.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps, NodePorts } from '../dependencies.ts'
 
@@ -41,7 +41,7 @@ interface Sources {
   readonly isCompleted?: boolean
   readonly isOutageFix?: boolean
   /** The last status of each member of the network. */
-  readonly members: () => readonly { readonly ageMs: number; readonly report: StatusReport }[]
+  readonly members: () => readonly Omit<KnownStatus, 'key'>[]
 }
 
 /** An older status may be that of a node which has left. */
@@ -84,7 +84,7 @@ export function fleetOf({
   authority,
   gossip,
   pool
-}: Services): Pick<Sources, 'trustState' | 'members'> {
+}: Services): Pick<Sources, 'trustState'> & { readonly members: () => readonly KnownStatus[] } {
   const members = () =>
     (gossip.status?.table.list() ?? []).filter(({ key }) => pool.memberOf(key) !== null)
   return { trustState: authority.trustState, members }

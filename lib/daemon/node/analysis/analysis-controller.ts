@@ -1,12 +1,11 @@
 import { toHex } from '../../../core/base/bytes.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
-import { HOUR, MINUTE, PPM, SECOND } from '../../../core/base/units.ts'
+import { MINUTE, PPM, SECOND } from '../../../core/base/units.ts'
 import { canRollBackRegression } from '../../../core/cutover/edges/analysis.ts'
 import { isTrafficExcused } from '../../../core/cutover/edges/late-failure.ts'
 import { isBefore } from '../../../core/cutover/edges/operation.ts'
 import { isRejected } from '../../../core/cutover/quarantine.ts'
 import { versionHealth } from '../../../core/cutover/version-health.ts'
-import { planRules } from '../../../core/evidence/modes.ts'
 import type { ErrorWatch } from '../../../core/problems/error-rise.ts'
 import { describeRise } from '../../../core/problems/rise-details.ts'
 import { hasVerify, workChecksOf } from '../../../core/records/authority/pace-extension.ts'
@@ -14,6 +13,7 @@ import type { Policy } from '../../../core/records/authority/policy.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
 import {
   asksAboutRegression,
+  enter,
   holdOf,
   isUndecided,
   usesSplit
@@ -34,7 +34,6 @@ import {
   type Attempt,
   type Installation
 } from '../../../core/rollout/analysis/driver.ts'
-import { isCheckingWorkers, isRising } from '../../../core/rollout/analysis/early-result.ts'
 import { goesBack, type AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
 import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
 import { maxSplitMs } from '../../../core/rollout/analysis/split.ts'
@@ -42,7 +41,6 @@ import {
   analysisSettings,
   type AnalysisSettings
 } from '../../../core/rollout/plan/analysis-settings.ts'
-import { awaitedEvidence, recentRequestRate } from '../../../core/rollout/analysis/progress.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import type { NodePace } from '../../../core/records/node-pace.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
@@ -63,6 +61,7 @@ import type { Measured } from '../views/diagnosis.ts'
 import { analysisContext, fleetOf, rollbackCheckOf, isWidened } from './analysis-context.ts'
 import {
   analysisFacts,
+  doubtsOf,
   milestoneOf,
   rollbackFault,
   rollbackTargets,
@@ -71,8 +70,10 @@ import {
 import { AnalysisStore } from './analysis-store.ts'
 import { recordFinding } from './finding-record.ts'
 import { followBaselines } from './kept-baselines.ts'
+import { trafficPace } from './traffic-pace.ts'
 import { TrafficSampler } from './traffic-sampler.ts'
 import { TrialAnalyser } from './trial-analyser.ts'
+import { TurnKeeper } from './turn-keeper.ts'
 import { VerifyRunner } from './verify-runner.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 
@@ -116,6 +117,7 @@ export class AnalysisController {
   readonly #store: AnalysisStore
   readonly #sampler: TrafficSampler
   readonly #trials: TrialAnalyser
+  readonly #turns: TurnKeeper
   readonly #verifier: VerifyRunner
   readonly #peers: PeerChecks | undefined
   #isOpen = false
@@ -129,6 +131,7 @@ export class AnalysisController {
     this.#sampler = new TrafficSampler(ports.clock, this.#traffic, this.#store, () =>
       servingRelease(deps.executor.state)
     )
+    this.#turns = new TurnKeeper(deps)
     this.#verifier = new VerifyRunner(services.verifyCommand, deps.onChange)
     this.#peers =
       services.peers &&
@@ -169,8 +172,12 @@ export class AnalysisController {
     return attempt && analysisView(attempt.release, attempt.analysis, this.#sampler.unmeasured)
   }
 
+  get fault(): Pick<NodeFaults, 'finding' | 'turn'> {
+    return { ...this.#findingFault(), ...this.#turns.fault }
+  }
+
   /** Set while the node asks the signers about its release, or about variables on trial, or keeps a release despite a reading. */
-  get fault(): Pick<NodeFaults, 'finding'> {
+  #findingFault(): Pick<NodeFaults, 'finding'> {
     const ofVariables = this.#trials.question
     const { attempt } = this.#store.canary
     // A finding names no release, so its readers take it for one about the installed release.
@@ -193,23 +200,9 @@ export class AnalysisController {
       readingGapMs: null,
       rises: this.#peers?.risePace(running) ?? null
     }
-    return { ...this.#trafficPace(), timing }
-  }
-
-  #trafficPace(): NodePace {
-    const { attempt, history } = this.#store.canary
-    const { op, pointer } = this.#deps.executor.state
-    const rate = recentRequestRate(history, this.#deps.ports.clock.wallMs())
-    const requestsPerHour = Math.round((rate * HOUR) / SECOND)
-    if (op?.state === 'migrated' || op?.state === 'shadow')
-      return { requestsPerHour, awaits: { kind: 'shadow', requests: 0, needed: 0, leftMs: null } }
-    const policy = attempt && attempt.release === pointer?.release && this.#policy(attempt.release)
-    if (!policy) return { requestsPerHour, awaits: null }
-    const awaits = awaitedEvidence(attempt.analysis, analysisSettings(policy), rate)
-    // A hotfix or a rollback does not wait for traffic.
-    const isSkipped =
-      planRules(policy).isImmediate && ['requests', 'time', 'warm-up'].includes(awaits?.kind ?? '')
-    return { requestsPerHour, awaits: isSkipped ? null : awaits }
+    const { trustState } = this.#deps.services.authority
+    const nowMs = ports.clock.wallMs()
+    return { ...trafficPace(this.#store.canary, executor.state, trustState, nowMs), timing }
   }
 
   /** An alarm while the node keeps serving a release that regressed. */
@@ -227,9 +220,10 @@ export class AnalysisController {
     const yielded = this.#peers?.yieldedRelease
     return {
       outOfStepFor: yielded ? fromZ32(yielded) : undefined,
-      analysis:
-        attempt &&
-        analysisFacts(attempt, this.#deps.services.authority.trustState, this.#rollbackCheck()),
+      analysis: attempt && {
+        ...analysisFacts(attempt, this.#deps.services.authority.trustState, this.#rollbackCheck()),
+        awaitsOtherAttempt: this.#turns.awaitsOtherAttempt
+      },
       hasBaseline: (policy) =>
         isMeasurable(
           baselineOf(history, running),
@@ -253,6 +247,7 @@ export class AnalysisController {
     this.#cancelTimer()
     this.#verifier.follow(null)
     this.#trials.close()
+    this.#turns.close()
     this.#peers?.close()
     await this.#store.save()
   }
@@ -267,6 +262,7 @@ export class AnalysisController {
     const left = this.releaseToRetry
     if (left !== null && isRejected(executor.state, left)) await this.#update(null)
     await this.#followVerification()
+    await this.#followTurns()
     const { attempt } = this.#store.canary
     this.#peers?.follow(attempt)
     if (attempt?.analysis.state !== 'regressed') return
@@ -282,9 +278,11 @@ export class AnalysisController {
     const { attempt } = this.#store.canary
     if (attempt?.release !== release) return
     const { analysis } = attempt
+    if (awaitsOldVersion(analysis) || analysis.state === 'retrying') this.#turns.overrule(attempt)
     if (awaitsOldVersion(analysis))
       await this.#update({ ...attempt, analysis: retryAtOnce(analysis) })
     else if (isResume && analysis.state === 'failed') await this.#update(null)
+    await this.#followTurns()
   }
 
   /** Whether the release has served here, and is started again although the old version fails. */
@@ -387,13 +385,23 @@ export class AnalysisController {
   }
 
   #context(attempt: Attempt, canRollBack: boolean): AnalysisContext {
-    return analysisContext(attempt, {
+    const context = analysisContext(attempt, {
       ...fleetOf(this.#deps.services),
       nowMs: this.#deps.ports.clock.wallMs(),
       canRollBack,
       isCompleted: this.#deps.isCompleted(attempt.release),
       isOutageFix: this.#deps.executor.persisted.fixes.includes(attempt.release)
     })
+    return { ...context, members: () => this.#turns.membersFor(attempt.release) }
+  }
+
+  async #followTurns(): Promise<void> {
+    const { attempt } = this.#store.canary
+    const row = this.#turns.follow(attempt, attempt && this.#settings(attempt.release))
+    if (attempt === null || row === null) return
+    const analysis = row.fault === 'release' ? enter(attempt.analysis, 'failed') : attempt.analysis
+    if (row.action !== 'retry')
+      await this.#update({ ...attempt, analysis: { ...analysis, decidedBy: row.name } })
   }
 
   async #followInstallation(): Promise<void> {
@@ -488,6 +496,7 @@ export class AnalysisController {
       const isLeaving = next.analysis.state === 'regressed' && next.analysis.question === null
       if (window.isSplit && !usesSplit(next.analysis) && !isLeaving) await this.#traffic.split(null)
       await this.#update(next)
+      await this.#followTurns()
       this.#peers?.follow(next)
       await this.#store.save(isUndecided(next.analysis) ? 10 * SECOND : idleSaveMs)
     }
@@ -498,6 +507,7 @@ export class AnalysisController {
   async #update(next: Attempt | null): Promise<void> {
     const { executor, events, onChange, ports, services } = this.#deps
     const before = this.#store.canary.attempt
+    const { trustState } = services.authority
     const hasChanged = milestoneOf(before) !== milestoneOf(next)
     const state = next?.analysis.state
     // The journal comes first: after a crash in between, the analysis only repeats its last step.
@@ -509,12 +519,7 @@ export class AnalysisController {
         await executor.step({ tag: 'analysis', release, action: 'quarantine', reason, isCompleted })
     }
     this.#store.canary = { ...this.#store.canary, attempt: next }
-    const [wasRising, isNowRising] = [before, next].map((one) => one && isRising(one.analysis))
-    if (
-      wasRising !== isNowRising ||
-      this.#isCheckingWorkers(before) !== this.#isCheckingWorkers(next)
-    )
-      onChange()
+    if (doubtsOf(before, trustState) !== doubtsOf(next, trustState)) onChange()
     if (!hasChanged) return
     await this.#store.save()
     const { view } = this
@@ -545,11 +550,6 @@ export class AnalysisController {
 
   #rollbackCheck(): RollbackCheck | null {
     return rollbackCheckOf(this.#store.canary.attempt, this.#sampler.errors, this.#deps)
-  }
-
-  #isCheckingWorkers(attempt: Attempt | null): boolean {
-    const settings = attempt && this.#settings(attempt.release)
-    return attempt !== null && settings !== null && isCheckingWorkers(attempt.analysis, settings)
   }
 
   #windowMs(): number | null {

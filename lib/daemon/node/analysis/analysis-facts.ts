@@ -3,7 +3,11 @@ import { planRules } from '../../../core/evidence/modes.ts'
 import type { RiseView } from '../../../core/problems/rise-details.ts'
 import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
-import { asksAboutRegression, holdOf } from '../../../core/rollout/analysis/analysis.ts'
+import {
+  asksAboutRegression,
+  holdOf,
+  type Analysis
+} from '../../../core/rollout/analysis/analysis.ts'
 import { abstains, delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
 import { declaredProblem, standstillHold } from '../../../core/rollout/analysis/declared/text.ts'
 import {
@@ -12,6 +16,7 @@ import {
 } from '../../../core/rollout/analysis/doubt.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
 import { isCheckingWorkers, isRising } from '../../../core/rollout/analysis/early-result.ts'
+import { isFailingGrossly } from '../../../core/rollout/analysis/gross-failure.ts'
 import { awaitsVerification } from '../../../core/rollout/analysis/verification.ts'
 import { analysisView } from '../../../core/rollout/analysis/view.ts'
 import { analysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
@@ -50,6 +55,10 @@ function blocksByReport({ release, analysis }: Attempt, { controls }: TrustState
   )
 }
 
+function isSuspect({ state, gross, confirmations }: Analysis): boolean {
+  return state === 'verifying' ? Boolean(gross?.found) : state === 'retrying' && confirmations > 0
+}
+
 /** A finding against a rollback is no failure. It blocks one in stages, and `check` blocks any. */
 export function analysisFacts(
   attempt: Attempt,
@@ -68,6 +77,8 @@ export function analysisFacts(
     abstains: abstains(analysis),
     isCheckingWorkers:
       policy !== undefined && isCheckingWorkers(analysis, analysisSettings(policy)),
+    isFailing: policy !== undefined && isFailingGrossly(analysis, analysisSettings(policy)),
+    isSuspect: isSuspect(analysis),
     isFirstNode: analysis.isFirstNode,
     isRising: isRising(analysis),
     isRunningVerifyCommand: awaitsVerification(analysis) || delaysHotfix(analysis)
@@ -114,6 +125,12 @@ export function withComparison(
   }
 }
 
+/** Differs whenever a doubt that delays the node's report begins or ends. */
+export function doubtsOf(attempt: Attempt | null, trustState: TrustState): string {
+  const facts = attempt && analysisFacts(attempt, trustState)
+  return [facts?.isRising, facts?.isCheckingWorkers, facts?.isFailing].map(Boolean).join()
+}
+
 /** Differs whenever a change must be saved, logged and acted on. */
 export function milestoneOf(attempt: Attempt | null): string {
   if (attempt === null) return ''
@@ -127,6 +144,7 @@ export function milestoneOf(attempt: Attempt | null): string {
     delaysHotfix(attempt.analysis),
     declaredProblem(attempt.analysis)?.state,
     attempt.analysis.declared?.standstill,
+    attempt.analysis.waitedMs !== null && attempt.analysis.decidedBy,
     holdOf(attempt.analysis) !== null,
     attempt.analysis.question !== null
   ].join()

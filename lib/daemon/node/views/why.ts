@@ -3,6 +3,7 @@ import { orNull } from '../../../core/base/errors.ts'
 import { PPM, SECOND } from '../../../core/base/units.ts'
 import { analysisRows } from '../../../core/blame/analysis-rows.ts'
 import { attemptRows } from '../../../core/blame/attempt-rows.ts'
+import { turnRows } from '../../../core/blame/turn-rows.ts'
 import { describeGround } from '../../../core/grounds/grounds.ts'
 import { drawPosition } from '../../../core/evidence/draws.ts'
 import { reasonCode, describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
@@ -93,7 +94,7 @@ function decisionView(
   const { lastDecision: last } = state
   const own = last?.release === release && !isOver ? last.row : undefined
   const name = analysis?.release === release ? analysis.decidedBy : undefined
-  const measured = [...analysisRows, ...attemptRows].find((row) => row.name === name)
+  const measured = [...analysisRows, ...turnRows, ...attemptRows].find((row) => row.name === name)
   const row = state.failure === null ? (measured ?? own) : (own ?? measured)
   return row === undefined ? {} : { decision: { row: row.name, text: row.explanation } }
 }

@@ -3,10 +3,11 @@ import {
   type OutcomeTotals,
   type RouteCounts
 } from '../../../core/records/measurement.ts'
+import { FailingPathCounters } from './failing-paths.ts'
 import { outcomes, type OutcomeSink, type RequestOutcome } from './outcomes.ts'
 import { isFingerprinted } from './path-segments.ts'
 import type { RouteMemory } from './route-memory.ts'
-import { anySegment, type Route } from './route-table.ts'
+import { anySegment, hasWord, type Route } from './route-table.ts'
 
 /** Some of a version's routes. All of them would not fit in one control message. */
 export interface RoutePage {
@@ -38,7 +39,6 @@ const maxPageLength = 48_000
 const silentGaps = 5
 const minSilenceMs = 1_000
 const hasPlaceholder = /\/[:*]/
-const hasWord = /\/[^:*]/
 
 /** Counts the outcomes of one version per route. */
 export class RouteCounters implements OutcomeSink {
@@ -48,6 +48,7 @@ export class RouteCounters implements OutcomeSink {
   #tallies = new WeakMap<Route, Tally>()
   /** Connections by `TCP name` or `TLS name`, and the routes that are not in the table. */
   readonly #others = new Map<string, Counts>()
+  #failingPaths = new FailingPathCounters()
   #totals = new Counts()
   #firstMs: number | null = null
   #release = ''
@@ -65,6 +66,7 @@ export class RouteCounters implements OutcomeSink {
     this.#release = release
     this.#tallies = new WeakMap()
     this.#others.clear()
+    this.#failingPaths = new FailingPathCounters()
     this.#totals = new Counts()
     this.#firstMs = null
   }
@@ -103,7 +105,7 @@ export class RouteCounters implements OutcomeSink {
 
   /** The routes with requests, starting behind the one with the id `after`. */
   page(after: number): RoutePage {
-    const routes: [string, RouteCounts][] = after === 0 ? [...this.#others] : []
+    const routes: [string, RouteCounts][] = after === 0 ? this.#otherRoutes() : []
     let length = JSON.stringify(routes).length
     for (const route of this.#memory.table.routes) {
       const counts = route.id > after ? this.#tallies.get(route)?.counts : undefined
@@ -113,6 +115,14 @@ export class RouteCounters implements OutcomeSink {
       if (length > maxPageLength) return { routes, next: route.id }
     }
     return { routes, next: null }
+  }
+
+  #otherRoutes(): [string, RouteCounts][] {
+    const paths = this.#failingPaths.worst
+    return [...this.#others].map(([name, counts]: [string, RouteCounts]) => [
+      name,
+      name === unmatchedRoute && paths ? { ...counts, paths } : counts
+    ])
   }
 
   #learn(key: string, outcome: RequestOutcome, nowMs: number): Route | null {
@@ -137,7 +147,10 @@ export class RouteCounters implements OutcomeSink {
 
   #ofBadRequest(key: string, outcome: RequestOutcome, nowMs: number): Counts {
     const route = this.#memory.table.find(key)
-    if (route === null) return this.#other(unmatchedRoute)
+    if (route === null) {
+      this.#failingPaths.count(key, outcome, nowMs)
+      return this.#other(unmatchedRoute)
+    }
     const isRefused = outcome === outcomes.notFound || outcome === outcomes.refusal
     const build = isRefused ? this.#memory.buildOf(key, this.#release) : null
     // A page from a node with another version has named it.

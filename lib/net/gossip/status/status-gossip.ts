@@ -199,13 +199,16 @@ export class StatusGossip {
       const isForeign = this.#reporter?.isForeign(record) === true
       if (!(isForeign || this.table.wants(id, record.seq)) || !this.#verifyLimit.take()) continue
       const isUpdate = this.table.get(id) !== null
+      const turn = isUpdate ? this.#turnOf(record) : ''
       const result = this.table.add(record)
       if (result === 'rejected') throw new OtaError('BAD_SIGNATURE', 'invalid status signature')
       // The table ignores a clone's record unless it is the newest.
       if (isForeign && this.table.verifies(record)) this.#reporter?.observe(record)
       if (result === 'ignored') continue
       this.#forward(id, peer)
-      if (isUpdate && this.table.reportOf(record.key)?.hasStopped === true) this.#passOn(id, peer)
+      if (!isUpdate) continue
+      const hasStopped = this.table.reportOf(record.key)?.hasStopped === true
+      if (hasStopped || turn !== this.#turnOf(record)) this.#passOn(id, peer)
     }
     if (this.table.size === sizeBefore || this.table.size > announceNodesMax) return
     this.#timers.once('announce', announceDelayMs, () => {
@@ -266,9 +269,17 @@ export class StatusGossip {
     }
   }
 
+  /** Empty unless the node is a member that others may be waiting for. */
+  #turnOf({ key }: StatusRecord): string {
+    const turn = this.table.reportOf(key)?.faults?.turn
+    const isAwaited = turn && turn.step !== 'failing' && this.#context.pool.memberOf?.(key)
+    return isAwaited ? `${turn.step} ${turn.forMs}` : ''
+  }
+
   /**
    * A server cannot repeat its final record, and its peers may be about to stop too. Whoever keeps
-   * the record before it would tell a later reader that the server is lost.
+   * the record before it would tell a later reader that the server is lost. A member's step in a test
+   * of the old version cannot wait for the next offer either.
    */
   #passOn(id: string, from: Peer): void {
     for (const peer of this.#sample(this.table.size > announceNodesMax ? fanout : Infinity))

@@ -90,6 +90,19 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
   'old-worker-running': [[{ hasOldWorker: false }, 'regression']],
   'finding-in-rollback': [[{ signal: 'requests', isRollback: false }, 'regression']],
   'guess-in-hotfix': [[{ symptom: 'lasting', isHotfix: false }, 'regression']],
+  'new-paths-returned': [[{ isGross: true }, 'regression']],
+  'new-routes-returned': [[{ hasReturnedOnNewRoutes: false }, 'regression']],
+  'gross-without-rollback': [[{ isGross: false }, 'undecided']],
+  'old-version-works-elsewhere': [[{ isOpenNetwork: true }, 'tester']],
+  'outage-elsewhere': [
+    [{ isOpenNetwork: true }, 'tester'],
+    [{ wants: 'attempt' }, 'own-second-attempt']
+  ],
+  'awaits-tester': [[{ isOverdue: true }, 'tester']],
+  'chooses-tester': [[{ hasAnnounced: true }, 'tester']],
+  'second-attempt-failed-elsewhere': [[{ isOpenNetwork: true }, 'awaits-second-attempt']],
+  'awaits-second-attempt': [[{ others: 'retrying', isOverdue: true }, 'own-second-attempt']],
+  'chooses-second-attempt': [[{ hasAnnounced: true }, 'own-second-attempt']],
   'standstill-since-upgrades': [
     [{ isLasting: false }, 'standstill-unexplained'],
     [{ oldVersion: 'stands-still' }, 'standstill-unexplained']

@@ -44,13 +44,14 @@ const permitted: Readonly<Record<string, string>> = {
   accepted: `lost-with-rollback variables-regressed symptom-ended follower-readings
     old-worker-running finding-in-rollback resource-use guess-in-hotfix guess
     output-without-rollback lasting-without-rollback regression old-version-no-better
-    new-paths-returned new-paths-without-rollback old-nodes-fail-too`,
+    new-paths-returned new-paths-without-rollback old-nodes-fail-too new-routes-returned
+    gross-without-rollback`,
   'lost-with-rollback': `variables-regressed symptom-ended old-worker-running finding-in-rollback
     guess-in-hotfix guess output-without-rollback lasting-without-rollback regression
     old-version-no-better new-paths-returned new-paths-without-rollback old-nodes-fail-too`,
   'variables-regressed': `old-worker-running finding-in-rollback guess-in-hotfix
     output-without-rollback lasting-without-rollback regression old-version-no-better
-    old-nodes-fail-too`,
+    old-nodes-fail-too new-routes-returned gross-without-rollback`,
   'old-bug': 'migration-or-outage attempt-after-outage both-fail',
   'incident-before-release': 'migration-or-outage never-attributed attempt-after-outage both-fail',
   'empty-queue': `migration-or-outage readings-changed change-before-release change-after-widening
@@ -62,15 +63,17 @@ const permitted: Readonly<Record<string, string>> = {
   'change-after-widening': 'attempt-after-outage',
   'verify-never-passed': 'never-attributed',
   'symptom-ended': `old-worker-running finding-in-rollback resource-use guess-in-hotfix
-    output-without-rollback regression old-version-no-better new-paths-without-rollback`,
+    output-without-rollback regression old-version-no-better new-paths-without-rollback
+    new-routes-returned gross-without-rollback`,
   'follower-readings': 'finding-in-rollback regression old-version-no-better',
   'old-worker-running': `finding-in-rollback guess-in-hotfix guess output-without-rollback
     lasting-without-rollback regression old-version-no-better`,
   'finding-in-rollback': `resource-use guess-in-hotfix guess output-without-rollback
     lasting-without-rollback regression old-version-no-better new-paths-returned
-    new-paths-without-rollback`,
+    new-paths-without-rollback new-routes-returned gross-without-rollback`,
   'old-version-no-better': `new-paths-returned new-paths-without-rollback resource-use
-    guess-in-hotfix guess output-without-rollback lasting-without-rollback regression`,
+    guess-in-hotfix guess output-without-rollback lasting-without-rollback regression
+    new-routes-returned gross-without-rollback`,
   'new-paths-returned': 'regression',
   'new-paths-without-rollback': 'lasting-without-rollback',
   'resource-use': `guess-in-hotfix guess output-without-rollback lasting-without-rollback
@@ -105,7 +108,14 @@ const permitted: Readonly<Record<string, string>> = {
   'standstill-outlasted-rollout': `migration-or-outage readings-changed change-before-release
     never-attributed attempt-after-outage`,
   'standstill-on-both': `migration-or-outage readings-changed change-before-release
-    never-attributed attempt-after-outage`
+    never-attributed attempt-after-outage`,
+  'new-routes-returned': 'gross-without-rollback lasting-without-rollback regression',
+  'gross-without-rollback': 'lasting-without-rollback',
+  'old-version-works-elsewhere': 'tester',
+  'outage-elsewhere': 'tester',
+  'awaits-tester': 'tester',
+  'chooses-tester': 'tester',
+  'second-attempt-failed-elsewhere': 'awaits-second-attempt'
 }
 
 test('two rows overlap only where that is permitted', (t) => {

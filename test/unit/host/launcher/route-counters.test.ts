@@ -233,3 +233,15 @@ test('names survive a restart of the launcher', async (t) => {
   )
   t.ok(after.repeat(100, shop, 404).routes['GET /u/*']!.refusals > 30)
 })
+
+test('a path that has never worked is named by its failures, and gets no route', (t) => {
+  const version = new Version().ask('/').ask('/export/7', 404)
+  version.repeat(30, (i) => `/export/${i}`, 502).ask('/export/7', 404)
+  version.repeat(5_000, (i) => `/${word(i)}/${word(i + 1)}`, 500)
+  const { paths = {}, failures } = version.routes['unmatched']!
+  t.alike(paths['GET /export/:id'], { failures: 30, refusals: 1 })
+  t.is(failures, 5_030)
+  t.ok(Object.keys(paths).length <= 16)
+  t.alike(Object.keys(version.routes), ['unmatched', 'GET /'])
+  t.is(new Version(version).ask('/export/7', 404).routes['unmatched']!.paths, undefined)
+})

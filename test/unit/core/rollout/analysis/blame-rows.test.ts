@@ -76,6 +76,11 @@ const crawled: Behaviour = {
   routes: { 'GET /': route(90), [unmatchedRoute]: route(0, 0, { failures: 10 }) }
 }
 
+/** A page that only the release has works now and then. */
+const unsteady: Behaviour = {
+  routes: { 'GET /': route(80), 'GET /export': route(5, 40, { failures: 15 }) }
+}
+
 /** An incident fails `before` in a hundred requests just before the release, and then `failures`. */
 function inIncident(before: number, failures: number): AnalysedNode {
   const node = new AnalysedNode({ isPaced: true }).serve(site(0), 20 * MINUTE, false)
@@ -166,6 +171,8 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   'old-version-no-better': ['blocked', partialFix],
   'new-paths-returned': ['blocked', () => stateAfter([site(0), crawled, site(0), crawled])],
   'new-paths-without-rollback': ['blocked', () => stateAfter([site(0), crawled], noRollback)],
+  'new-routes-returned': ['blocked', () => stateAfter([site(0), unsteady, site(0), unsteady])],
+  'gross-without-rollback': ['blocked', () => stateAfter([site(0), site(100)], noRollback)],
   'both-fail': ['outage', () => stateAfter([busy, failing, failing])],
   'change-before-release': ['passed', () => afterLastingChange(true)],
   'change-after-widening': ['passed', () => afterLastingChange(false, { isWidened: true })],
@@ -178,7 +185,7 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   'attempt-after-outage': ['retrying', () => stateAfter([busy, ...outage])],
   'old-nodes-fail-too': [
     'regressed',
-    () => stateAfter([site(0), site(100), site(100)], { ...noRollback, failsOnOldNodes: true })
+    () => stateAfter([site(0), site(40), site(40)], { ...noRollback, failsOnOldNodes: true })
   ],
   'symptom-ended': ['measuring', () => stateAfter([site(0), site(100), site(0)], noRollback)],
   'follower-readings': ['measuring', followerWithoutWork],
@@ -192,12 +199,12 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   'output-without-rollback': ['blocked', () => stateAfter([busy, failing], noRollback)],
   'lasting-without-rollback': [
     'failed',
-    () => stateAfter([site(0), site(100), site(100)], noRollback)
+    () => stateAfter([site(0), site(40), site(40)], noRollback)
   ],
   regression: ['regressed', () => stateAfter([busy, failing])],
   undecided: [
     'regressed',
-    () => after([site(0), site(100)], noRollback).serve(site(100), MINUTE, false).analysis.state
+    () => after([site(0), site(40)], noRollback).serve(site(40), MINUTE, false).analysis.state
   ]
 }
 
@@ -227,7 +234,7 @@ test('each row decides its situation, and a fault planted in it changes the resu
 test('the analysis names the row that answers a regression in requests', (t) => {
   const contexts = [{}, noRollback, { isRollback: true }]
   t.alike(
-    contexts.map((context) => after([site(0), site(100)], context).view.decidedBy),
+    contexts.map((context) => after([site(0), site(40)], context).view.decidedBy),
     ['regression', 'undecided', 'finding-in-rollback']
   )
 })

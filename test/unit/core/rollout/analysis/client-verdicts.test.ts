@@ -1,5 +1,6 @@
 /** The verdict on a release agrees with what the app's clients see. */
 import test from 'brittle'
+import { outageRuleNames, playOutages } from '../../../../support/core/client-outages.ts'
 import { playClients, ruleNames } from '../../../../support/core/client-verdicts.ts'
 import { seedFor } from '../../../../support/publisher/simulation.ts'
 import { firstSeeds } from '../../../../support/seeds.ts'
@@ -16,5 +17,19 @@ test('clients would judge each release as the analysis does', { timeout: 900_000
     []
   )
   const unused = ruleNames.filter((name) => !judged.some(({ applied }) => applied.includes(name)))
+  t.alike(unused, [], 'every rule has applied')
+})
+
+test('clients meet a gross failure briefly, and at most twice', { timeout: 900_000 }, (t) => {
+  const judged = firstSeeds(90, seeds).map((seed) => playOutages(seed))
+  t.alike(
+    judged.flatMap(({ violation, node }) =>
+      violation === null ? [] : [violation, ...node.trace].join('\n')
+    ),
+    []
+  )
+  const unused = outageRuleNames.filter((name) =>
+    judged.every(({ applied }) => !applied.includes(name))
+  )
   t.alike(unused, [], 'every rule has applied')
 })

@@ -1,0 +1,72 @@
+/** Counts the server errors that the old version did not give: on all routes together, and path by path. */
+import { unmatchedRoute } from '../../records/measurement.ts'
+import { isUserRoute } from './routes.ts'
+import { emptyRoute, type Sample } from './sample.ts'
+import { minBadRequests } from './signal.ts'
+import { addTallies, noTally, type Tally } from './usual.ts'
+
+/**
+ * A scope is the name of a path, `allRoutes`, or `unmatchedRoute` for all routes together with the paths
+ * that have never worked.
+ */
+export type Tallies = ReadonlyMap<string, Tally>
+
+export const allRoutes = 'all'
+
+export function isPath(scope: string): boolean {
+  return scope !== allRoutes && scope !== unmatchedRoute
+}
+
+/**
+ * By route, and by the name of each path that has never worked. A request that hangs may be a long poll,
+ * and a stream or a plain connection that breaks has had no server error, so those are left out.
+ */
+export function errorsByPath({ routes, requests, errors }: Sample): Tallies {
+  const tallies = new Map<string, Tally>()
+  if (routes.size === 0 && requests > 0) tallies.set(allRoutes, { failed: errors, requests })
+  const add = (name: string, failed: number, others: number): void => {
+    if (failed + others <= 0 || !isUserRoute(name) || /^(?:TCP|TLS) /.test(name)) return
+    tallies.set(
+      name,
+      addTallies(tallies.get(name) ?? noTally, { failed, requests: failed + others })
+    )
+  }
+  for (const [name, { failures, broken = 0, successes, refusals, paths = {} }] of routes) {
+    add(name, Math.max(0, failures - broken), successes + refusals + broken)
+    for (const [path, counts] of Object.entries(paths)) add(path, counts.failures, counts.refusals)
+  }
+  return tallies
+}
+
+/** The scopes in which a version has failed so often that failures there are nothing new. */
+export function failedScopes(sample: Sample): readonly string[] {
+  if (sample.errors === 0) return []
+  const failed = [...errorsByPath(sample)].filter(([, one]) => 2 * one.failed >= one.requests)
+  const { failures } = sample.routes.get(unmatchedRoute) ?? emptyRoute
+  return [...failed.map(([name]) => name), ...(failures >= minBadRequests ? [unmatchedRoute] : [])]
+}
+
+/** A sample's requests in each scope for which `counts` holds. */
+export function errorsByScope(sample: Sample, counts: (scope: string) => boolean): Tallies {
+  const tallies = new Map([...errorsByPath(sample)].filter(([scope]) => counts(scope)))
+  let known = tallies.get(allRoutes) ?? noTally
+  for (const name of sample.routes.keys()) known = addTallies(known, tallies.get(name) ?? noTally)
+  tallies.set(allRoutes, known)
+  // The 4xx of such paths are a scanner's.
+  const { failures } = sample.routes.get(unmatchedRoute) ?? emptyRoute
+  if (counts(unmatchedRoute))
+    tallies.set(unmatchedRoute, addTallies(known, { failed: failures, requests: failures }))
+  return tallies
+}
+
+export function hasSucceededOn({ routes }: Sample, route: string): boolean {
+  return (routes.get(route)?.successes ?? 0) > 0
+}
+
+/** Whether most of a version's server errors were on routes that one of the `old` samples has served. */
+export function failsOldRoutes(sample: Sample, old: readonly Sample[]): boolean {
+  const failed = [...sample.routes]
+    .filter(([name]) => old.some((one) => hasSucceededOn(one, name)))
+    .reduce((sum, [, { failures }]) => sum + failures, 0)
+  return sample.routes.size === 0 || 2 * failed >= sample.errors
+}

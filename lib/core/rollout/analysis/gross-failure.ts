@@ -1,0 +1,297 @@
+/**
+ * Finds a gross failure: most requests, or nearly all of one path, get a server error that the old
+ * version did not give. That needs neither a baseline nor a statistical test, only some time.
+ */
+import { MINUTE } from '../../base/units.ts'
+import { unmatchedRoute } from '../../records/measurement.ts'
+import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import {
+  hasPassed,
+  regress,
+  type Analysis,
+  type AnalysisWindow,
+  type GrossCheck,
+  type Streak
+} from './analysis.ts'
+import {
+  allRoutes,
+  errorsByPath,
+  errorsByScope,
+  failedScopes,
+  hasSucceededOn,
+  isPath
+} from './failure-scopes.ts'
+import { addSamples, emptyRoute, emptySample, type Sample } from './sample.ts'
+import { newPathSignal, type Signal } from './signal.ts'
+import { addTallies, noTally, type Tally } from './usual.ts'
+
+type Entry = readonly [scope: string, streak: Streak]
+
+const minFailures = 20
+const share = { most: 0.5, nearlyAll: 0.9 }
+/** A window continues a streak with this part of the share that the streak needs. */
+const windowShare = 0.75
+/** A window with this share may have had the onset near its end. */
+const onsetShare = 0.1
+/** So many failures shorten the windows and delay a success, and so many successes end a streak. */
+const notable = 5
+/** So many successes beside each failure do not count towards that. */
+const successesPerFailure = 3
+/**
+ * The windows for which a failure must last. A service that comes and goes can recover just as the node
+ * rolls back. The second attempt goes back sooner, so that the old version then meets that outage.
+ */
+const lastingWindows = { first: 6, again: 3, atSameAge: 1 }
+/** As in the baseline, an incident comes and goes if its pauses are no longer than this. */
+const pauseMs = 10 * MINUTE
+
+/** `retried` is the attempt before, after its test of the old version. */
+export function beginGrossCheck(retried: Analysis | null): GrossCheck {
+  const failed = retried?.control.routes.get(unmatchedRoute)?.paths ?? {}
+  const followsOutage = retried?.confirmations === 0
+  const scattered = retried ? failedScopes(retried.control).filter((one) => !isPath(one)) : []
+  const oldBugs = followsOutage ? [...Object.keys(failed), ...scattered] : []
+  return {
+    streaks: new Map(),
+    sample: emptySample,
+    unsteadyUntilMs: followsOutage ? pauseMs : 0,
+    oldBugs: [...new Set([...(retried?.gross?.oldBugs ?? []), ...oldBugs])].filter(
+      (scope) => scope !== allRoutes
+    ),
+    isWaiting: false,
+    found: null
+  }
+}
+
+/** Adds a window of the release, which ends at `analysis.ageMs`. */
+export function followStreaks(
+  analysis: Analysis,
+  window: AnalysisWindow,
+  settings: AnalysisSettings
+): Analysis {
+  const { gross, ageMs } = analysis
+  if (gross === null || (gross.streaks.size === 0 && window.new.errors === 0)) return analysis
+  const counts = newErrorsOf(analysis, window.new, settings)
+  const tallies = errorsByScope(window.new, counts)
+  const isSplit = analysis.state === 'measuring' && analysis.method === 'split'
+  const beside = errorsByScope(isSplit ? window.old : emptySample, counts)
+  const streaks = new Map<string, Streak>()
+  for (const scope of new Set([...gross.streaks.keys(), ...tallies.keys()])) {
+    if ([scope, allRoutes].some((one) => mayHaveOnset(beside.get(one) ?? noTally))) continue
+    const tally = tallies.get(scope) ?? noTally
+    const streak =
+      extend(scope, gross.streaks.get(scope), tally, ageMs) ??
+      begin(tally, ageMs, Math.min(window.durationMs, longestOnsetMs(settings)))
+    // A path that nobody asks for any more is not busy.
+    if (streak && (scope === allRoutes || ageMs - streak.lastMs < settings.maxWarmUpMs))
+      streaks.set(scope, streak)
+  }
+  const isNotable = [...streaks.values()].some((one) => failuresOf(one) >= notable)
+  const sample = isNotable ? addSamples(gross.sample, window.new) : emptySample
+  const next = { ...analysis, gross: { ...gross, streaks, sample } }
+  return ageMs < gross.unsteadyUntilMs && grossFailure(next) ? asUnsteady(next) : next
+}
+
+/** After an outage, a failure gets the longest warm-up's time to end by itself. */
+export function asUnsteady(analysis: Analysis): Analysis {
+  const { gross, ageMs } = analysis
+  return { ...analysis, gross: gross && { ...gross, unsteadyUntilMs: ageMs + pauseMs } }
+}
+
+/** A long window cannot show when its failures came, so a short one always follows. */
+function longestOnsetMs({ windowMs }: AnalysisSettings): number {
+  return (lastingWindows.first - 0.5) * windowMs
+}
+
+/** Selects the scopes whose failures count in this window. */
+function newErrorsOf(
+  { baseline, gross }: Analysis,
+  { routes }: Sample,
+  { ignoredKinds = [] }: AnalysisSettings
+): (scope: string) => boolean {
+  // A path that has since got a route has only met an outage.
+  const oldBugs = gross?.oldBugs.filter((one) => !isPath(one) || !routes.has(one))
+  const failed = new Set([...failedScopes(baseline), ...(oldBugs ?? [])])
+  const ignoresNewPaths = ignoredKinds.includes('new-paths')
+  return (scope) =>
+    !failed.has(scope) &&
+    (!ignoresNewPaths || scope === allRoutes || hasSucceededOn(baseline, scope))
+}
+
+function neededShare(scope: string): number {
+  return isPath(scope) ? share.nearlyAll : share.most
+}
+
+function isFailingWindow(scope: string, { failed, requests }: Tally): boolean {
+  return failed > windowShare * neededShare(scope) * requests
+}
+
+function mayHaveOnset({ failed, requests }: Tally): boolean {
+  return failed > 0 && failed >= onsetShare * requests
+}
+
+function begin(tally: Tally, ageMs: number, windowMs: number): Streak | null {
+  const { failed, requests } = tally
+  if (!mayHaveOnset(tally)) return null
+  const times = { onsetMs: ageMs - (windowMs * failed) / requests, lastMs: ageMs, recovered: 0 }
+  return failed > share.nearlyAll * requests
+    ? { ...tally, ...times, earlier: 0 }
+    : { ...noTally, ...times, earlier: failed }
+}
+
+/** Null if the window ends the streak. One with few requests may have no failure by chance. */
+function extend(
+  scope: string,
+  streak: Streak | undefined,
+  tally: Tally,
+  ageMs: number
+): Streak | null {
+  if (streak === undefined) return null
+  const sum = { ...streak, ...addTallies(streak, tally) }
+  if (isFailingWindow(scope, tally)) return { ...sum, lastMs: ageMs, recovered: 0 }
+  if (tally.requests === 0) return streak
+  const surplus = tally.requests - tally.failed - successesPerFailure * tally.failed
+  const recovered = streak.recovered + Math.max(1, surplus)
+  return recovered < notable && isFailingWindow(scope, sum) ? { ...sum, recovered } : null
+}
+
+function failuresOf({ failed, earlier }: Streak): number {
+  return failed + earlier
+}
+
+function isFailing([scope, streak]: Entry, failures: number): boolean {
+  return failuresOf(streak) >= failures && streak.failed > neededShare(scope) * streak.requests
+}
+
+/** All routes first, and then a path, which can be named. */
+function streaksOf(analysis: Analysis): readonly Entry[] {
+  const { gross, state } = analysis
+  if (!gross?.streaks.size || (state !== 'measuring' && !hasPassed(analysis))) return []
+  const rank = ([scope]: Entry): number => (scope === allRoutes ? 0 : isPath(scope) ? 1 : 2)
+  return [...gross.streaks].toSorted((a, b) => rank(a) - rank(b))
+}
+
+/** The gross failures that go on, however briefly they have lasted. */
+function grossFailures(analysis: Analysis): readonly Entry[] {
+  return streaksOf(analysis).filter((one) => isFailing(one, minFailures) && one[1].recovered === 0)
+}
+
+export function grossFailure(analysis: Analysis): Streak | null {
+  return grossFailures(analysis)[0]?.[1] ?? null
+}
+
+/** Whether requests have begun to fail, so that the next window must be short. */
+export function hasFreshFailures(analysis: Analysis, settings: AnalysisSettings): boolean {
+  return streaksOf(analysis).some(
+    ([, streak]) => failuresOf(streak) >= notable && isFresh(streak, analysis, settings)
+  )
+}
+
+/** Whether a gross failure may have begun. The node reports no success meanwhile. */
+export function isFailingGrossly(analysis: Analysis, settings: AnalysisSettings): boolean {
+  return streaksOf(analysis).some(
+    (one) => isFailing(one, notable) && isFresh(one[1], analysis, settings)
+  )
+}
+
+function isFresh({ lastMs }: Streak, { ageMs }: Analysis, settings: AnalysisSettings): boolean {
+  return ageMs - lastMs <= settings.watchWindowMs
+}
+
+/** Whether a gross failure has lasted long enough to test the old version. */
+export function isGrossFailureDue(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { ageMs, attempt } = analysis
+  const { minWarmUpMs, maxWarmUpMs, windowMs } = settings
+  return grossFailures(analysis).some(([scope, { failed, requests, onsetMs, lastMs }]) => {
+    // Only a second attempt can fail a release, so it gives a bad start the longest warm-up.
+    const isTotal = !isPath(scope) && failed > share.nearlyAll * requests
+    const mayBeCold = attempt > 1 && onsetMs <= minWarmUpMs && !isTotal
+    // Timers are not exact, so the limits lie between two windows.
+    if (lastMs < (mayBeCold ? maxWarmUpMs : minWarmUpMs) + windowMs / 2) return false
+    // Requests for other paths than the routes may be a crawler's burst, which has ended.
+    const untilMs = scope === allRoutes ? ageMs : lastMs
+    return untilMs - onsetMs + windowMs / 10 >= lastingMs(analysis, onsetMs, settings)
+  })
+}
+
+function lastingMs(analysis: Analysis, onsetMs: number, settings: AnalysisSettings): number {
+  const { gross, ageMs, state, confirmations } = analysis
+  if (ageMs < (gross?.unsteadyUntilMs ?? 0)) return settings.maxWarmUpMs
+  const isAgain = state === 'measuring' && confirmations > 0
+  const kind = isSameAge(analysis, onsetMs, settings) ? 'atSameAge' : 'again'
+  return lastingWindows[isAgain ? kind : 'first'] * settings.windowMs
+}
+
+/** Whether a gross failure has begun at about the age at which that of the attempt before did. */
+export function isSameAge(
+  { repeats }: Analysis,
+  onsetMs: number,
+  { windowMs, minWarmUpMs }: AnalysisSettings
+): boolean {
+  const earlierMs = repeats?.onsetMs ?? null
+  if (earlierMs === null) return false
+  if (onsetMs <= minWarmUpMs) return earlierMs <= minWarmUpMs
+  return Math.abs(onsetMs - earlierMs) <= Math.max(3 * windowMs, earlierMs / 10)
+}
+
+/**
+ * Makes the gross failure of `before` the finding. If `judged`, which follows from the same window, has
+ * already regressed in another check, that finding stays.
+ */
+export function withGrossFinding(before: Analysis, judged: Analysis): Analysis {
+  const [failure] = grossFailures(before)
+  if (failure === undefined || before.gross === null) return judged
+  const [scope, { onsetMs }] = failure
+  const { sample } = before.gross
+  const gross = { ...before.gross, sample: emptySample, found: { scope, onsetMs } }
+  const isNewPath = scope !== allRoutes && !sample.routes.has(scope)
+  const isNamed = judged.signal === newPathSignal && isNewPath && isPath(scope)
+  if (judged.state === 'regressed' && !isNamed) return { ...judged, gross }
+  return {
+    ...regress(before, isNewPath || scope === unmatchedRoute ? newPathSignal : 'errors'),
+    route: isPath(scope) ? scope : null,
+    canary: isNewPath && isPath(scope) ? withRoute(sample, scope) : sample,
+    control: emptySample,
+    gross
+  }
+}
+
+/** Gives a path that has never worked a route of its own, so that the views can name it. */
+function withRoute(sample: Sample, name: string): Sample {
+  const { paths: { [name]: counts, ...paths } = {}, ...rest } =
+    sample.routes.get(unmatchedRoute) ?? emptyRoute
+  const own = { ...emptyRoute, ...counts }
+  const [failures, refusals] = [rest.failures - own.failures, rest.refusals - own.refusals]
+  const others = { failures: Math.max(0, failures), refusals: Math.max(0, refusals), paths }
+  const routes = new Map(sample.routes).set(unmatchedRoute, { ...rest, ...others })
+  return { ...sample, routes: routes.set(name, own) }
+}
+
+/** The share of errors that an old version without a baseline may have: on its routes, and on others. */
+const assumedShare = { served: 0.02, unknown: 0.0001 }
+
+/** The signal under which the old version is tested after a gross failure. */
+export function grossSignal({ gross, baseline, signal, route }: Analysis): Signal | null {
+  if (!gross?.found || signal === null) return null
+  const { scope } = gross.found
+  const failedBefore = failedScopes(baseline)
+  const counts = (one: string): boolean => !failedBefore.includes(one)
+  // Clients may ask for a new page only while the release links to it.
+  const isServed = !isPath(scope) || hasSucceededOn(baseline, scope)
+  const tallyIn = (sample: Sample): Tally => {
+    const own = errorsByScope(sample, counts).get(scope) ?? noTally
+    const all = [...errorsByPath(sample).values()].reduce(addTallies, noTally)
+    return isServed ? own : { failed: own.failed, requests: all.requests }
+  }
+  const usual = tallyIn(baseline)
+  const limit = Math.max(
+    assumedShare[isServed ? 'served' : 'unknown'],
+    usual.failed / Math.max(1, usual.requests)
+  )
+  const observe: Signal['observe'] = (sample) => {
+    const { failed: bad, requests: total } = tallyIn(sample)
+    return { bad, total, limit }
+  }
+  const names = { name: signal, route, key: `gross ${scope}` }
+  return { ...names, odds: 2, duringWarmUp: 'gross', hasData: () => false, observe }
+}

@@ -1,0 +1,56 @@
+/** Acts on a gross failure once it has lasted, and once it is this node's turn. */
+import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import { hasPassed, type Analysis } from './analysis.ts'
+import { withFirstAnswer } from './attribution.ts'
+import { goesBack, type AnalysisContext } from './finding.ts'
+import {
+  asUnsteady,
+  grossFailure,
+  isFailingGrossly,
+  isGrossFailureDue,
+  withGrossFinding
+} from './gross-failure.ts'
+import { withOldVersion } from './question.ts'
+import { awaitTest, noMembers } from './turns.ts'
+
+/**
+ * `before` has the streaks of a window, and `judged` also what the other checks make of that window. While
+ * the node waits for another member, they do not get it, since it may be part of an outage.
+ */
+export function answerGrossFailure(
+  before: Analysis,
+  judged: Analysis,
+  window: { readonly durationMs: number; readonly context: AnalysisContext },
+  settings: AnalysisSettings
+): Analysis {
+  const streak = grossFailure(before)
+  if (streak === null || !(judged.state === 'regressed' || isGrossFailureDue(before, settings))) {
+    if (!before.gross?.isWaiting) return withEndOfWatch(judged, settings)
+    return isFailingGrossly(before, settings) ? before : asUnsteady(waitingIf(false, before))
+  }
+  const found = waitingIf(false, withGrossFinding(before, judged))
+  const context = withOldVersion(window.context, found, settings)
+  if (goesBack(found, context)) {
+    const symptom = { lastedMs: before.ageMs - streak.onsetMs, durationMs: window.durationMs }
+    const { row, waiting } = awaitTest(before, symptom, context.members?.() ?? noMembers)
+    if (row.action === 'wait') return waitingIf(true, waiting)
+  }
+  return withFirstAnswer(found, context)
+}
+
+function waitingIf(isWaiting: boolean, analysis: Analysis): Analysis {
+  const { gross, waitedMs } = analysis
+  return {
+    ...analysis,
+    waitedMs: isWaiting ? waitedMs : null,
+    gross: gross && { ...gross, isWaiting }
+  }
+}
+
+/** A version that cannot be measured has its result at once, so its watch includes the period. */
+function withEndOfWatch(analysis: Analysis, settings: AnalysisSettings): Analysis {
+  const { gross, state, watchMs, ageMs } = analysis
+  if (gross === null || !hasPassed(analysis) || watchMs > 0) return analysis
+  const isWatched = state === 'not-measured' && ageMs < settings.periodMs + settings.watchMs
+  return isWatched || isFailingGrossly(analysis, settings) ? analysis : { ...analysis, gross: null }
+}

@@ -1,0 +1,150 @@
+/** Lets members that have the same symptom take turns. Each states its step in its status. */
+import { MINUTE } from '../../base/units.ts'
+import { findRow } from '../../blame/blame.ts'
+import { turnRows, type TurnFacts, type TurnRow } from '../../blame/turn-rows.ts'
+import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import { hasPassed, type Analysis } from './analysis.ts'
+import { isFailingGrossly } from './gross-failure.ts'
+
+/**
+ * - `failing`: a gross failure may have begun.
+ * - `waiting`: the node wants to test the old version, and waits for its turn.
+ * - `testing`, then `outage` or `works`: that test, and its result.
+ * - `retrying`, then `passed` or `failed`: the second attempt, and its result.
+ */
+export type Step =
+  | 'failing'
+  | 'waiting'
+  | 'testing'
+  | 'outage'
+  | 'works'
+  | 'retrying'
+  | 'passed'
+  | 'failed'
+
+/** What another member's status says about the release. */
+export interface OtherMember {
+  /** A `Step`, or one of a later version; empty if it has none. */
+  readonly step: string
+  readonly stepMs: number
+  /** The age of the status. */
+  readonly ageMs: number
+  readonly runsRelease: boolean
+  /** Its key comes before this node's, or this node is no member. */
+  readonly isAhead: boolean
+}
+
+export interface Members {
+  readonly others: readonly OtherMember[]
+  readonly isOpenNetwork: boolean
+}
+
+export const noMembers: Members = { others: [], isOpenNetwork: false }
+
+/** A member that others may wait for renews its status at this interval. */
+export const renewalMs = MINUTE
+
+const times = {
+  /** A member is left out if its status is older, or if its test has had no result for so long. */
+  silentMs: 2 * MINUTE,
+  /** The same for the result of a second attempt, which is not renewed. */
+  resultMs: 15 * MINUTE,
+  /** The same for a second attempt that does not begin. */
+  startMs: 5 * MINUTE,
+  /** One member may be wrong about an outage, so after this time a second one tests too. */
+  oneWitnessMs: 10 * MINUTE,
+  /** The longest waits for a test, whatever members claim: with invites, and in an open network. */
+  testMs: 15 * MINUTE,
+  openTestMs: MINUTE
+}
+
+/** `isRetryDue`: the node has got its turn for the second attempt. */
+export function stepOf(
+  analysis: Analysis,
+  settings: AnalysisSettings,
+  isRetryDue: boolean
+): Step | null {
+  const { state, confirmations, attempt, waitedMs, question, ageMs } = analysis
+  const isFailing = isFailingGrossly(analysis, settings)
+  if (waitedMs !== null && (state === 'measuring' || hasPassed(analysis))) return 'waiting'
+  if (hasPassed(analysis)) {
+    if (isFailing) return 'failing'
+    return confirmations > 0 && analysis.watchMs > 0 ? 'passed' : null
+  }
+  if (state === 'failed') return confirmations > 1 ? 'failed' : null
+  if (state === 'inconclusive' || question !== null) return null
+  if (confirmations > 0) return state === 'retrying' && !isRetryDue ? 'works' : 'retrying'
+  // While both versions fail, the node may try them in turn.
+  if (state === 'measuring' && attempt === 1) return isFailing ? 'failing' : null
+  if (state === 'measuring') return isFailing || ageMs < 2 * settings.windowMs ? 'outage' : null
+  return attempt > 1 || state === 'outage' || state === 'retrying' ? 'outage' : 'testing'
+}
+
+function isHeard({ step, stepMs, ageMs, runsRelease }: OtherMember): boolean {
+  if (step === 'passed' || step === 'failed' || step === '') return ageMs < times.resultMs
+  if (step === 'testing') return stepMs + ageMs < times.silentMs
+  return ageMs < times.silentMs && (step !== 'retrying' || runsRelease || stepMs < times.startMs)
+}
+
+/**
+ * Call it instead of acting on a finding, in each window that has one. `lastedMs` is the age of the symptom.
+ * The node rolls back if the row says so, and else keeps `waiting` as its analysis.
+ */
+export function awaitTest(
+  analysis: Analysis,
+  { lastedMs, durationMs }: { readonly lastedMs: number; readonly durationMs: number },
+  { others, isOpenNetwork }: Members
+): { readonly row: TurnRow; readonly waiting: Analysis } {
+  const waitedMs = analysis.waitedMs === null ? 0 : analysis.waitedMs + durationMs
+  // A further attempt belongs to this node's own test.
+  const isTester = analysis.state === 'measuring' && analysis.attempt > 1
+  const heard = isTester ? [] : others.filter(isHeard)
+  const has = (step: Step): boolean => heard.some((one) => one.step === step)
+  // An outage from before the symptom is that member's own.
+  const witnesses = heard.filter(
+    ({ step, stepMs }) => step === 'outage' && stepMs <= lastedMs + times.silentMs
+  )
+  const isOutage = witnesses.length > (waitedMs < times.oneWitnessMs ? 0 : 1)
+  const found: readonly [TurnFacts['others'], boolean][] = [
+    ['failed', has('failed') && !isOpenNetwork],
+    ['retrying', has('retrying') && !isOpenNetwork],
+    ['works', has('works') && !isOpenNetwork],
+    ['outage', isOutage && !isOpenNetwork],
+    ['testing', has('testing')],
+    ['ahead', heard.some(({ step, isAhead }) => step === 'waiting' && isAhead)],
+    ['behind', heard.some(({ runsRelease }) => runsRelease)]
+  ]
+  const row = findRow<TurnFacts, TurnRow>(turnRows, {
+    wants: 'test',
+    others: found.find(([, holds]) => holds)?.[0] ?? 'none',
+    hasAnnounced: analysis.waitedMs !== null,
+    isOpenNetwork,
+    isOverdue: waitedMs >= (isOpenNetwork ? times.openTestMs : times.testMs)
+  })
+  return { row, waiting: { ...analysis, waitedMs, decidedBy: row.name } }
+}
+
+/** The row for a node on which the old version has worked for `waitedMs`. */
+export function awaitSecondAttempt(
+  { ageMs }: Analysis,
+  waitedMs: number,
+  { others, isOpenNetwork }: Members,
+  settings: AnalysisSettings
+): TurnRow {
+  const heard = others.filter(isHeard)
+  const has = (step: Step): boolean => heard.some((one) => one.step === step)
+  const found: readonly [TurnFacts['others'], boolean][] = [
+    ['failed', has('failed')],
+    ['passed', has('passed')],
+    ['retrying', has('retrying')],
+    ['ahead', heard.some(({ step, isAhead }) => step === 'works' && isAhead)],
+    ['behind', has('works') || has('testing')]
+  ]
+  return findRow<TurnFacts, TurnRow>(turnRows, {
+    wants: 'attempt',
+    others: found.find(([, holds]) => holds)?.[0] ?? 'none',
+    hasAnnounced: waitedMs >= settings.windowMs,
+    isOpenNetwork,
+    isOverdue: waitedMs >= ageMs + settings.extendedMs
+  })
+}

@@ -1,0 +1,120 @@
+/** States this node's step in a test of the old version, and finds out when the second attempt is its turn. */
+import { compare } from '../../../core/base/bytes.ts'
+import { noop } from '../../../core/base/noop.ts'
+import type { TurnRow } from '../../../core/blame/turn-rows.ts'
+import { networkRules } from '../../../core/evidence/modes.ts'
+import type { NodeFaults } from '../../../core/records/node-faults.ts'
+import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
+import {
+  awaitSecondAttempt,
+  renewalMs,
+  stepOf,
+  type Members,
+  type Step
+} from '../../../core/rollout/analysis/turns.ts'
+import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
+import { toZ32 } from '../../../core/trust/z32.ts'
+import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
+import { fleetOf } from './analysis-context.ts'
+
+interface TurnKeeperDeps {
+  readonly ports: Pick<NodePorts, 'clock'>
+  readonly services: Pick<NodeDeps, 'authority' | 'gossip' | 'pool'>
+  readonly options: Pick<NodeOptions, 'pair'>
+  /** Requests a new rollout decision, which calls `follow` again. */
+  readonly onChange: () => void
+}
+
+/** Nothing is stored, so the members agree anew after a restart of the daemon. */
+export class TurnKeeper {
+  readonly #deps: TurnKeeperDeps
+  /** The attempt after which the node may try the release again. */
+  #dueAfter = ''
+  #current: { key: string; release: string; step: Step; sinceMs: number } | null = null
+  #published = ''
+  #cancelTimer = noop
+
+  constructor(deps: TurnKeeperDeps) {
+    this.#deps = deps
+  }
+
+  get fault(): Pick<NodeFaults, 'turn'> {
+    if (this.#current === null) return {}
+    const { release, step } = this.#current
+    const isResult = step === 'passed' || step === 'failed'
+    const forMs = isResult ? 0 : Math.floor(this.#stepMs / renewalMs) * renewalMs
+    return { turn: { release, step, forMs } }
+  }
+
+  /** Whether the node stays on the old version, because another member makes the second attempt. */
+  get awaitsOtherAttempt(): boolean {
+    return this.#current?.step === 'works'
+  }
+
+  membersFor(release: string): Members {
+    const { services, options } = this.#deps
+    const own = options.pair.key
+    const isMember = services.pool.memberOf(own) !== null
+    const others = fleetOf(services)
+      .members()
+      .filter(({ key, report }) => compare(key, own) !== 0 && report.hasStopped !== true)
+      .map(({ key, ageMs, report: { running, faults } }) => {
+        const turn = faults?.turn?.release === release ? faults.turn : undefined
+        return {
+          step: turn?.step ?? '',
+          stepMs: turn?.forMs ?? 0,
+          ageMs,
+          runsRelease: running !== null && toZ32(running) === release,
+          isAhead: !isMember || compare(key, own) < 0
+        }
+      })
+    return { others, isOpenNetwork: !networkRules(services.pool).knowsMembers }
+  }
+
+  /** A person's command outranks the wait for another member's attempt. */
+  overrule(attempt: Attempt): void {
+    this.#dueAfter = nameOf(attempt)
+  }
+
+  /** Call it whenever the attempt may have changed. Returns the row that decides about a second attempt. */
+  follow(attempt: Attempt | null, settings: AnalysisSettings | null): TurnRow | null {
+    const { ports, services, onChange } = this.#deps
+    this.#cancelTimer()
+    this.#updateStep(attempt, settings)
+    let row: TurnRow | null = null
+    if (attempt !== null && settings !== null && this.awaitsOtherAttempt) {
+      const members = this.membersFor(attempt.release)
+      row = awaitSecondAttempt(attempt.analysis, this.#stepMs, members, settings)
+      if (row.action === 'retry') this.#dueAfter = nameOf(attempt)
+      else this.#cancelTimer = ports.clock.after(settings.windowMs, onChange)
+      this.#updateStep(attempt, settings)
+    }
+    const stated = JSON.stringify(this.fault)
+    if (stated !== this.#published) services.gossip.status?.refresh?.()
+    this.#published = stated
+    return row
+  }
+
+  close(): void {
+    this.#cancelTimer()
+  }
+
+  get #stepMs(): number {
+    const nowMs = this.#deps.ports.clock.steadyMs()
+    return nowMs - (this.#current?.sinceMs ?? nowMs)
+  }
+
+  #updateStep(attempt: Attempt | null, settings: AnalysisSettings | null): void {
+    const step =
+      attempt && settings && stepOf(attempt.analysis, settings, this.#dueAfter === nameOf(attempt))
+    if (attempt === null || step === null) return void (this.#current = null)
+    const key = [nameOf(attempt), step, attempt.analysis.state].join()
+    if (key === this.#current?.key) return
+    const sinceMs = this.#deps.ports.clock.steadyMs()
+    this.#current = { key, release: attempt.release, step, sinceMs }
+  }
+}
+
+function nameOf({ release, id }: Attempt): string {
+  return `${release} ${id}`
+}
