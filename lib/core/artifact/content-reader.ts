@@ -13,9 +13,11 @@ import type { FileContent } from './content-sequence.ts'
 export interface BlockSource {
   readonly artifact: Artifact
   readonly head: TreeHead
-  readonly local: LocalTreeIndex
+  readonly local: Pick<LocalTreeIndex, 'has' | 'readChunk'>
   readonly readBlock: (index: number) => Promise<Bytes>
 }
+
+type ContentRange = Pick<FileContent, 'start' | 'size'>
 
 /** One occurrence of a chunk in the content sequence. */
 interface ChunkSpan {
@@ -56,7 +58,7 @@ export class ContentReader {
   }
 
   /** Yields the content one chunk at a time. `coreOnly` ignores local chunks. */
-  async *read(content: FileContent, coreOnly: boolean): AsyncGenerator<Bytes> {
+  async *read(content: ContentRange, coreOnly: boolean): AsyncGenerator<Bytes> {
     const end = content.start + content.size
     for (const span of this.#spansFor(content)) {
       const raw = await this.#readChunk(span.index, coreOnly)
@@ -65,7 +67,8 @@ export class ContentReader {
     }
   }
 
-  *#spansFor(content: FileContent): Generator<ChunkSpan> {
+  *#spansFor(content: ContentRange): Generator<ChunkSpan> {
+    if (content.size === 0) return
     const end = content.start + content.size
     const first = lowerBound(this.#spans, ({ start }) => start <= content.start) - 1
     for (let i = first; i < this.#spans.length; i += 1) {

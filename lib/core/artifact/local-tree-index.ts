@@ -10,6 +10,7 @@ import {
   type ContentSequence
 } from './content-sequence.ts'
 import type { Chunk } from './chunk-table.ts'
+import type { Pack } from './pack.ts'
 
 interface LocalTree {
   readonly folder: string
@@ -19,6 +20,11 @@ interface LocalTree {
 interface ChunkLocation {
   readonly tree: LocalTree
   readonly start: number
+}
+
+export interface PackedFolder {
+  readonly folder: string
+  readonly pack: Pick<Pack, 'manifest' | 'chunks' | 'order'>
 }
 
 /** A file in a local tree, hashed during this run. */
@@ -46,6 +52,19 @@ export class LocalTreeIndex {
     const trees = new LocalTreeIndex(disk)
     for (const folder of folders) await trees.#add(folder)
     return trees
+  }
+
+  /** Reads nothing, since the pack lists the chunks of its folder. `findFile` finds no file. */
+  static ofPack(disk: Disk, { folder, pack }: PackedFolder): LocalTreeIndex {
+    const index = new LocalTreeIndex(disk)
+    const tree = { folder, sequence: buildContentSequence(pack.manifest) }
+    index.#chunks = new Map()
+    let start = 0
+    for (const chunk of pack.order.flatMap((at) => pack.chunks[at] ?? [])) {
+      index.#chunks.set(chunkKey(chunk.rawSize, chunk.hash8), { tree, start })
+      start += chunk.rawSize
+    }
+    return index
   }
 
   async #add(folder: string): Promise<void> {

@@ -1,6 +1,7 @@
 /** Packs a folder into the blocks of a tree core. */
-import { concat, copy, equal, toHex, type Bytes } from '../base/bytes.ts'
+import { concat, copy, equal, fromText, toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
+import { MIB } from '../base/units.ts'
 import type { Disk } from '../base/ports.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import { CoreHasher, leafHash } from './core-hasher.ts'
@@ -43,6 +44,9 @@ export interface Pack {
    */
   readonly blocks: () => AsyncIterable<Bytes>
 }
+
+/** What patches need to know of a pack. */
+export type PackLayout = Omit<Pack, 'blocks'>
 
 interface ReadablePack extends Pack {
   /** One of `blocks`, or null beyond the last. */
@@ -174,10 +178,18 @@ async function encodeChunks(
         next += chunk.rawSize
       }
       if (known !== null) continue
+      const name = nameOfLarge(segment)
+      const earlier = (name && (await source.cache.getSegment(name))) ?? []
+      const earlierById = new Map(earlier.map((chunk) => [toHex(chunk.id), chunk]))
       for await (const { start, raw } of chunkSegment(segment)) {
         const chunk = { id: source.cache.idOf(raw), rawSize: raw.byteLength, start }
         const index = append(chunk.id, start)
         if (index === null) continue
+        const same = earlierById.get(toHex(chunk.id))
+        if (same !== undefined) {
+          leaves[index] = { ...same, start }
+          continue
+        }
         const owned = copy(raw)
         await pool.start(async () => {
           const { codec, bytes } = await blockOf(source, chunk, owned)
@@ -185,7 +197,8 @@ async function encodeChunks(
         })
       }
       // Only now are the chunks known to match the hashes of the files.
-      newSegments.push({ hashes, from, to: order.length })
+      for (const key of name === null ? [hashes] : [hashes, name])
+        newSegments.push({ hashes: key, from, to: order.length })
     }
     await pool.end()
   } finally {
@@ -196,6 +209,11 @@ async function encodeChunks(
     await source.cache.putSegment(hashes, chunks)
   }
   return { leaves, order }
+}
+
+/** A large file's chunks are also cached under its path, since its next version shares most of them. */
+function nameOfLarge([file]: readonly FileContent[]): Bytes | null {
+  return file === undefined || file.size < MIB ? null : fromText(`path\0${file.path}`)
 }
 
 export function hashesOf(segment: readonly FileContent[]): Bytes {

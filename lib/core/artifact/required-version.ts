@@ -1,7 +1,6 @@
 /** Finds what nodes older than 0.4.0 would reject in a tree. */
 import { MIB } from '../base/units.ts'
-import { encodeManifest } from './manifest.ts'
-import type { Pack } from './pack.ts'
+import { encodeManifest, type Manifest } from './manifest.ts'
 import { rootTarget } from './symlink-rules.ts'
 
 /** The limits of those versions. */
@@ -13,13 +12,18 @@ export interface RequiredVersion {
   readonly feature: string
 }
 
+interface TreeOutline {
+  readonly manifest: Manifest
+  readonly head: { readonly byteLength: number }
+}
+
 /** Null if every version accepts the tree. */
-export function requiredVersion(pack: Pick<Pack, 'manifest' | 'head'>): RequiredVersion | null {
+export function requiredVersion(pack: TreeOutline): RequiredVersion | null {
   const feature = newerFeature(pack)
   return feature === null ? null : { version: '0.4.0', feature }
 }
 
-function newerFeature({ manifest, head }: Pick<Pack, 'manifest' | 'head'>): string | null {
+function newerFeature({ manifest, head }: TreeOutline): string | null {
   const { entries } = manifest
   if (entries.length > earlier.entries) return 'a tree of more than 50,000 entries'
   if (head.byteLength > earlier.headBytes) return 'a tree with a compressed index of more than 5 MB'

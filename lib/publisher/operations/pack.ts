@@ -7,6 +7,7 @@ import { clientAddressWarnings } from '../../core/records/ota-json/client-addres
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import { anyPlatform } from '../../core/records/authority/platforms.ts'
 import { showHidden } from '../../core/base/user-text.ts'
+import type { PackLayout } from '../../core/artifact/pack.ts'
 import type { Manifest } from '../../core/artifact/manifest.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { PublisherContext, Operation } from '../context.ts'
@@ -38,6 +39,10 @@ export interface ScannedFolder extends Packed {
   readonly exclude: readonly string[]
   readonly excluded: readonly string[]
   readonly secrets: readonly SuspectedSecret[]
+}
+
+interface TreeToPatch extends Pick<ScannedFolder, 'file' | 'otaJson' | 'exclude'> {
+  readonly pack: PackLayout
 }
 
 export interface PatchSettings {
@@ -121,7 +126,7 @@ async function defaultPlatform(publisher: PublisherContext, folder: string): Pro
 export async function finishPack(
   operation: Operation,
   publisher: PublisherContext,
-  scanned: ScannedFolder,
+  scanned: TreeToPatch,
   settings: PatchSettings
 ): Promise<PackResult> {
   const missing: MissingTree[] = []
@@ -142,7 +147,7 @@ export async function finishPack(
 async function buildPatchCore(
   operation: Operation,
   publisher: PublisherContext,
-  { file, pack, otaJson }: Packed,
+  { file, pack, otaJson }: TreeToPatch,
   settings: PatchSettings & { readonly missing: MissingTree[] }
 ): Promise<PatchCoreResult> {
   const { from: baseArgs, missing } = settings

@@ -1,6 +1,12 @@
 /** Recovers the files of published releases from the home's store or from peers, and their cores. */
-import { scanTree } from '../../core/artifact/scan.ts'
-import { equal, type Bytes } from '../../core/base/bytes.ts'
+import type { Manifest } from '../../core/artifact/manifest.ts'
+import type { PackLayout } from '../../core/artifact/pack.ts'
+import { hasSolidStream } from '../../core/artifact/patch/pack-patches.ts'
+import { contentHashes, deltaSources } from '../../core/artifact/patch/tree-delta.ts'
+import { requiredVersion } from '../../core/artifact/required-version.ts'
+import { equal } from '../../core/base/bytes.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { batchDisk } from '../../host/system/batch-disk.ts'
 import { OtaError, errorMessage, isOtaError, attempt } from '../../core/base/errors.ts'
 import { escapeText, listFirst } from '../../core/base/format-text.ts'
 import { SECOND, formatSize } from '../../core/base/units.ts'
@@ -17,8 +23,14 @@ import { releaseCores } from '../../core/records/authority/privacy.ts'
 import { syncUntil, type PeerSession } from '../network/peer-session.ts'
 import { finishPack } from './pack.ts'
 import type { ReleaseContent } from './propose.ts'
-import { cachePack, cachedOtaJson, packFolder, readOtaJson, type Packed } from '../pack/pack.ts'
-import { decodePublishedOtaJson } from '../pack/published-ota-json.ts'
+import { newestField } from '../pack/older-nodes.ts'
+import { cachedManifest, cachedOtaJson } from '../pack/pack.ts'
+import {
+  cacheBlocks,
+  extractMetadata,
+  withStoredFiles,
+  type StoredFolder
+} from '../pack/stored-tree.ts'
 import { findBaseTrees } from '../patches/base-trees.ts'
 import { withWorkFolder } from '../home/work-folder.ts'
 import type { PublisherContext, Operation } from '../context.ts'
@@ -43,25 +55,26 @@ export function baseTreeFinder(operation: Operation, session: PeerSession): type
   }
 }
 
+type ReleasePack = ReleaseContent['packs'][number]
+
 /**
  * Returns the content of a published release, ready for a new draft. Patches that are no longer
  * available are made again, as are those of a private network, where every release has its own key.
  * Throws `INCOMPLETE` if neither this home nor a peer has the files.
- * `check` can read each pack's folder, which is removed afterwards.
+ * `check` is given a disk on which it can read each pack's folder.
  */
 export async function publishedContent(
   operation: Operation,
   session: PeerSession,
   release: KnownRelease,
-  check?: (pack: ReleaseContent['packs'][number]) => Promise<void>
+  check?: (pack: ReleasePack, disk: Disk) => Promise<void>
 ): Promise<ReleaseContent> {
-  const { signal } = operation
   const { publisher } = session
   const { artifacts, source } = release.body
-  const isRepacked = isPrivateNetwork(session.authority.trustState)
+  const isPrivate = isPrivateNetwork(session.authority.trustState)
   const cores = [...artifacts.map(({ tree }) => tree), ...(source === null ? [] : [source.core])]
   return await withWorkFolder(publisher, async (work) => {
-    const withoutPatches = new Set<Artifact>()
+    const trees: PublishedTree[] = []
     const plainSource = await withCores(operation, session, cores, async (store) => {
       if ((await missingCores(store, cores)).length > 0) {
         throw new OtaError(
@@ -73,61 +86,96 @@ export async function publishedContent(
         )
       }
       for (const [index, artifact] of artifacts.entries()) {
-        await store.fetchTree({ ...artifact, patch: null }, { into: `${work}/${index}`, signal })
-        if (artifact.patch !== null && (isRepacked || !(await store.hasWhole(artifact.patch))))
-          withoutPatches.add(artifact)
+        const stored = { publisher, store, artifact, folder: `${work}/${index}` }
+        trees.push(await readPublishedTree(operation, stored, { release, isPrivate, check }))
       }
-      return isRepacked && source !== null
+      return isPrivate && source !== null
         ? await keepSource(publisher, store, source, work)
         : source
     })
-    const packs: ReleaseContent['packs'][number][] = []
-    for (const [index, artifact] of artifacts.entries()) {
-      const folder = `${work}/${index}`
-      const packed = await packPublished(operation, publisher, release, {
-        folder,
-        platform: artifact.platform
-      })
-      const tree = isRepacked ? packed.pack.core : artifact.tree
-      const enabled = withoutPatches.has(artifact) && equal(packed.pack.core.key, tree.key)
-      const findTrees = baseTreeFinder(operation, session)
-      const { patches } = await finishPack(
-        operation,
-        publisher,
-        { ...packed, exclude: [], excluded: [], secrets: [] },
-        { enabled, from: [], memoryBytes: null, compression: 'fast', findTrees }
-      )
-      const patch = withoutPatches.has(artifact) ? patches.core : artifact.patch
-      packs.push({
-        file: { ...packed.file, artifact: { ...artifact, tree, patch } },
-        otaJson: packed.otaJson
-      })
-    }
-    for (const pack of packs) await check?.(pack)
+    const packs: ReleasePack[] = []
+    for (const tree of trees) packs.push(await withPatches(operation, session, tree))
     return { packs, source: plainSource }
   })
 }
 
-/** Only the published release tells which nodes can run the keys that this version does not know. */
-async function packPublished(
+interface PublishedTree extends ReleasePack {
+  /** As it is stored, which in a private network is encrypted. */
+  readonly published: Artifact
+  /** Null unless its patches must be made again. */
+  readonly toPatch: PackLayout | null
+}
+
+async function readPublishedTree(
   operation: Operation,
-  publisher: PublisherContext,
-  release: KnownRelease,
-  { folder, platform }: { readonly folder: string; readonly platform: string }
-): Promise<Packed> {
-  const unknown: string[] = []
-  const decode = (bytes: Bytes): OtaJson => {
-    const { otaJson, ignored } = decodePublishedOtaJson(bytes)
-    unknown.push(...ignored.map(escapeText))
-    return otaJson
+  stored: StoredFolder,
+  options: {
+    readonly release: KnownRelease
+    readonly isPrivate: boolean
+    readonly check: ((pack: ReleasePack, disk: Disk) => Promise<void>) | undefined
   }
-  const packed = await packFolder(publisher, folder, platform, { ...operation, decode })
-  if (unknown.length === 0) return packed
-  operation.out.warn(
-    `this version of Upswell cannot review ${listFirst(unknown, 4)} in the ota.json of ${releaseName(release)}; the file is published unchanged`
+): Promise<PublishedTree> {
+  const { publisher, store, artifact, folder } = stored
+  const { release, isPrivate, check } = options
+  const { patch } = artifact
+  const hasPatches = patch === null || (!isPrivate && (await store.hasWhole(patch)))
+  const tree = (await store.cipherOf(artifact.tree))?.plain ?? artifact.tree
+  return await withStoredFiles(stored, async (files) => {
+    const { otaJson, ignored, isPlain } = await extractMetadata(operation, stored, files)
+    const { manifest, bytes } = files.head
+    const required =
+      newestField(otaJson) ?? requiredVersion({ manifest, head: { byteLength: bytes } })
+    if (ignored.length > 0) {
+      operation.out.warn(
+        `this version of Upswell cannot review ${listFirst(ignored.map(escapeText), 4)} in the ota.json of ${releaseName(release)}; the file is published unchanged`
+      )
+    }
+    // Only the published release tells which nodes can run the keys that this version does not know.
+    const named = ignored.length > 0 ? release.body.policy.targeting.requires.daemon : ''
+    const daemon = named || required?.version
+    const plain = { ...artifact, tree, patch: hasPatches ? patch : null }
+    const pack = { file: { artifact: plain, folder, ...(daemon && { daemon }) }, otaJson }
+    await check?.(pack, files.view(publisher.disk, folder))
+    const layout =
+      hasPatches && !isPrivate ? null : await cacheBlocks(operation, stored, files.head)
+    return { ...pack, published: artifact, toPatch: !hasPatches && isPlain ? layout : null }
+  })
+}
+
+/** Extracts only the files that the patches read. */
+async function withPatches(
+  operation: Operation,
+  session: PeerSession,
+  { file, otaJson, published, toPatch: pack }: PublishedTree
+): Promise<ReleasePack> {
+  if (pack === null) return { file, otaJson }
+  const findTrees: typeof findBaseTrees = async (publisher, bases, options) => {
+    const cores = [published, ...bases.map(({ artifact }) => artifact)].map(({ tree }) => tree)
+    return await withCores(operation, session, cores, (store) =>
+      withStoredFiles({ store, artifact: published }, async (files) => {
+        const extractChanged = async (base: Manifest): Promise<void> => {
+          const changed = deltaSources(pack.manifest.entries, contentHashes(base))
+          await files.extract(batchDisk(), file.folder, changed, operation.signal)
+        }
+        if (hasSolidStream(pack, 'fast')) await extractChanged({ entries: [] })
+        // First, so that the chunks which a base shares with them are decompressed only once.
+        for (const { artifact } of bases) {
+          const manifest = await cachedManifest(publisher, artifact.treeDigest)
+          if (manifest !== null) await extractChanged(manifest)
+        }
+        const found = await findBaseTrees(publisher, bases, { ...options, store })
+        for (const { tree } of found.trees) await extractChanged(tree.manifest)
+        return found
+      })
+    )
+  }
+  const result = await finishPack(
+    operation,
+    session.publisher,
+    { file, otaJson, pack, exclude: [] },
+    { enabled: true, from: [], memoryBytes: null, compression: 'fast', findTrees }
   )
-  const { daemon } = release.body.policy.targeting.requires
-  return daemon === '' ? packed : { ...packed, file: { ...packed.file, daemon } }
+  return { file: result.file, otaJson }
 }
 
 /** Caches the plaintext of a published source, so that it can be encrypted again. */
@@ -156,14 +204,12 @@ export async function publishedOtaJson(
   return await withCores(operation, session, [artifact.tree], async (store) => {
     if (!(await store.hasWhole(artifact.tree))) return null
     if (isOtaError(await attempt(() => store.cipherOf(artifact.tree), 'NO_KEY'))) return null
-    return await withWorkFolder(publisher, async (work) => {
-      const folder = `${work}/tree`
-      const { signal } = operation
-      await store.fetchTree({ ...artifact, patch: null }, { into: folder, signal })
-      const manifest = await scanTree(publisher.disk, folder)
-      // The review compares the new release with this one.
-      await cachePack(publisher, { artifact, folder }, { manifest })
-      return await readOtaJson(publisher, folder, (bytes) => decodePublishedOtaJson(bytes).otaJson)
+    return await withWorkFolder(publisher, async (folder) => {
+      const stored = { publisher, store, artifact, folder }
+      // The review compares the new release with this one, in a dry run too.
+      const caching = { ...operation, dryRun: false }
+      return (await withStoredFiles(stored, (files) => extractMetadata(caching, stored, files)))
+        .otaJson
     })
   })
 }

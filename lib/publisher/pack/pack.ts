@@ -61,7 +61,7 @@ export async function packFolder(
   publisher: PublisherContext,
   folder: string,
   platform: string,
-  operation: PackOperation & { readonly decode?: typeof decodeOtaJson }
+  operation: PackOperation
 ): Promise<Packed> {
   checkPlatform(platform)
   await refuseOversized(publisher, `${folder}/ota.json`)
@@ -71,7 +71,7 @@ export async function packFolder(
   // Commands that only read a pack do not load the packer.
   const { packWithCache } = await import('./pack-work.ts')
   const pack = await packWithCache(publisher, { folder, platform }, operation)
-  const otaJson = await readOtaJson(publisher, folder, operation.decode)
+  const otaJson = await readOtaJson(publisher, folder)
   const tree = { disk: publisher.disk, folder, entries: pack.manifest.entries }
   const image = await checkIfImage(publisher.disk, folder, { manifest: pack.manifest, otaJson })
   if (image === null) await checkProgram('start', otaJson.start[0] ?? '', tree)

@@ -59,7 +59,14 @@ export async function findSecrets(
   // Each build of an image has a new folder.
   const key = cacheKey('no secrets', [fromText(isImageTree(manifest) ? '' : (folder ?? ''))])
   const wasClean = new Set(toChars((await cache.get(key)) ?? alloc(0)).match(/[^]{32}/g))
-  const files = { disk, folder, buffer: alloc(contentBytesMax), wasClean, clean: new Set<string>() }
+  const present = folder !== null && (await disk.stat(folder)) !== null ? folder : null
+  const files = {
+    disk,
+    folder: present,
+    buffer: alloc(contentBytesMax),
+    wasClean,
+    clean: new Set<string>()
+  }
   const found = await search(files, manifest)
   await cache.put(key, fromChars([...files.clean].join('')))
   results.set(manifest, { folder, found })

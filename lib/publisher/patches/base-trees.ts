@@ -4,7 +4,7 @@ import type { Disk } from '../../core/base/ports.ts'
 import { encodeManifest, treeDigest } from '../../core/artifact/manifest.ts'
 import type { BaseTree } from '../../core/artifact/patch/chunk-download.ts'
 import { extractBase, type ExtractBaseOptions } from '../../core/artifact/patch/extract-base.ts'
-import type { TreeOnDisk } from '../../core/artifact/patch/make-patch.ts'
+import type { PackedFolder } from '../../core/artifact/local-tree-index.ts'
 import { scanTree } from '../../core/artifact/scan.ts'
 import { noop } from '../../core/base/noop.ts'
 import type { ReleaseStore } from '../../net/feed/release-store.ts'
@@ -34,7 +34,7 @@ export interface FoundTrees {
 
 interface FindOptions {
   /** The tree being packed. */
-  readonly to: TreeOnDisk
+  readonly to: PackedFolder
   readonly scratch: string
   readonly signal: AbortSignal
   readonly store?: ReleaseStore
@@ -62,7 +62,7 @@ export async function findBaseTrees(
       const own = isWorthHashing ? await treeIn(publisher.disk, folder, base) : null
       const into = `${scratch}/base-${index}`
       const tree =
-        own ?? (await store.take(base.release.body, { artifact, next: to.manifest, into, signal }))
+        own ?? (await store.take(base.release.body, { artifact, next: to, into, signal }))
       if (typeof tree === 'string') missing.push({ base, why: tree })
       else found.push({ base, tree })
     }

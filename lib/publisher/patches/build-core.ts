@@ -1,4 +1,4 @@
-import type { Pack } from '../../core/artifact/pack.ts'
+import type { PackLayout } from '../../core/artifact/pack.ts'
 import { writeBlockFile } from '../../core/artifact/block-file.ts'
 import type { Compression, TreeOnDisk } from '../../core/artifact/patch/make-patch.ts'
 import type { BaseCost } from '../../core/artifact/patch/pack-patches.ts'
@@ -29,7 +29,7 @@ export interface PatchCoreResult extends Downloads {
 export interface PatchCoreRequest {
   readonly folder: string
   readonly platform: string
-  readonly pack: Pack
+  readonly pack: PackLayout
   readonly bases: readonly PatchBase[]
   /** `--patch-memory`; null allows up to 2 GB per core. */
   readonly memoryBytes: number | null
@@ -53,7 +53,11 @@ export async function makePatchCore(
   await removeAbandonedWorkFolders(publisher)
   await disk.makeFolder(publisher.paths.packs, 0o700)
   return await withWorkFolder(publisher, async (work) => {
-    const { trees, missing } = await findTrees(publisher, bases, { scratch: work, to, signal })
+    const { trees, missing } = await findTrees(publisher, bases, {
+      scratch: work,
+      to: request,
+      signal
+    })
     request.onMissing(missing)
     const costs: BaseCost[] = []
     const phase = trees.length === 0 ? 'compressing' : 'making patches'

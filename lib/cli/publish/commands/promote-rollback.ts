@@ -68,8 +68,8 @@ export async function promote(context: CommandContext): Promise<CommandResult> {
         notes: given.notes || notes
       },
       prepare: () =>
-        publishedContent(context, session, source, async (pack) => {
-          if (!flags.has('force')) await refuseForeignBinary(publisher, pack)
+        publishedContent(context, session, source, async (pack, disk) => {
+          if (!flags.has('force')) await refuseForeignBinary({ ...publisher, disk }, pack)
         })
     })
   })

@@ -1,5 +1,6 @@
 /** Computes the copy and literal operations of a patch, in the style of bsdiff. */
 import type { Bytes } from '../../base/bytes.ts'
+import { commonLength } from './unchanged-runs.ts'
 
 /** Finds where the target's bytes occur in the source. */
 export interface Matches {
@@ -147,9 +148,7 @@ class Alignment {
     const sourcePos = scan + this.#offset
     const max =
       sourcePos < 0 ? 0 : Math.min(target.byteLength - scan, source.byteLength - sourcePos)
-    let same = 0
-    while (same < max && source[sourcePos + same] === target[scan + same]) same += 1
-    return same
+    return commonLength(this.#matches, sourcePos, scan, max)
   }
 
   /** Ends the current alignment and starts one that maps target `scan` to source `matchAt`. */
@@ -199,14 +198,16 @@ class Alignment {
 
   /** Best length to extend the old alignment forwards. */
   #forward(scan: number): number {
-    const { source, target } = this.#matches
+    const { source } = this.#matches
     const [from, sourcePos] = [this.#lastScan, this.#lastSourcePos]
     const max = Math.min(scan - from, source.byteLength - sourcePos)
     let best = 0
     let length = 0
-    for (let i = 0, value = 0; i < max;) {
-      value += source[sourcePos + i] === target[from + i] ? 1 : -1
-      i += 1
+    // Each turn takes a run of equal bytes, and the different byte that ends it.
+    for (let i = 0, value = 0; i < max; i += 1, value -= 1) {
+      const same = commonLength(this.#matches, sourcePos + i, from + i, max - i)
+      value += same
+      i += same
       if (value <= best) continue
       best = value
       length = i

@@ -4,6 +4,8 @@ import { KIB, MIB } from '../../base/units.ts'
 import { alignTarget, type AlignmentParams, type Matches } from './align.ts'
 import { encodeStreams, type PatchStreams } from './streams.ts'
 import { isMostlyText, isTextAt, textBlockBytes } from './text-detection.ts'
+import { rangesToSearch, viewOf } from './unchanged-runs.ts'
+import type { ByteRange } from './windows.ts'
 
 interface SearchParams extends AlignmentParams {
   /** Occurrences examined on each side of the current alignment. */
@@ -59,7 +61,7 @@ class HashMatcher implements Matches {
     this.target = target
     this.#source = viewOf(source)
     this.#target = viewOf(target)
-    this.#index = buildIndex(source)
+    this.#index = buildIndex(source, target)
   }
 
   paramsAt(k: number): SearchParams {
@@ -150,9 +152,16 @@ interface GramIndex {
   readonly mask: number
 }
 
-function buildIndex(source: Bytes): GramIndex {
-  const step = source.byteLength <= maxDenseBytes ? 2 : 4
-  const count = Math.max(0, Math.floor((source.byteLength - gramBytes) / step) + 1)
+function buildIndex(source: Bytes, target: Bytes): GramIndex {
+  const isSmall = source.byteLength <= maxDenseBytes
+  const step = isSmall ? 2 : 4
+  const ranges = isSmall ? [{ start: 0, end: source.byteLength }] : rangesToSearch(source, target)
+  const positionsEnd = Math.max(0, Math.floor((source.byteLength - gramBytes) / step) + 1)
+  const positions = ranges.map(({ start, end }) => ({
+    start: Math.min(positionsEnd, Math.ceil(start / step)),
+    end: Math.min(positionsEnd, Math.ceil(end / step))
+  }))
+  const count = positions.reduce((sum, { start, end }) => sum + end - start, 0)
   // About six positions per group.
   const bits = Math.max(8, 29 - Math.clz32(count | 1))
   const index = {
@@ -162,25 +171,28 @@ function buildIndex(source: Bytes): GramIndex {
     shift: 32 - bits,
     mask: isMostlyText(source) ? -1 : 0xff
   }
-  countGroups(viewOf(source), index)
-  fillGroups(viewOf(source), index)
+  const { starts } = index
+  for (const range of positions) countGroups(viewOf(source), range, index)
+  for (let i = 1; i < starts.length; i += 1) {
+    starts[i] = (starts[i] as number) + (starts[i - 1] as number)
+  }
+  for (const range of positions.toReversed()) fillGroups(viewOf(source), range, index)
   return index
 }
 
-/** Leaves the end of each group in `starts`. */
-function countGroups(source: DataView, { starts, entries, step, shift, mask }: GramIndex): void {
-  for (let i = 0; i < entries.length; i += 1) {
+/** Adds the positions to the size of their groups in `starts`. */
+function countGroups(source: DataView, { start, end }: ByteRange, index: GramIndex): void {
+  const { starts, step, shift, mask } = index
+  for (let i = start; i < end; i += 1) {
     const group = hashGram(source, i * step, mask) >>> shift
     starts[group] = (starts[group] as number) + 1
-  }
-  for (let i = 1; i < starts.length; i += 1) {
-    starts[i] = (starts[i] as number) + (starts[i - 1] as number)
   }
 }
 
 /** Fills each group from its end, which moves `starts` to its beginning. */
-function fillGroups(source: DataView, { starts, entries, step, shift, mask }: GramIndex): void {
-  for (let i = entries.length - 1; i >= 0; i -= 1) {
+function fillGroups(source: DataView, { start, end }: ByteRange, index: GramIndex): void {
+  const { starts, entries, step, shift, mask } = index
+  for (let i = end - 1; i >= start; i -= 1) {
     const hash = hashGram(source, i * step, mask)
     const slot = (starts[hash >>> shift] as number) - 1
     starts[hash >>> shift] = slot
@@ -203,8 +215,4 @@ function bisect(sorted: Int32Array, start: number, end: number, wanted: number):
     else high = middle
   }
   return low
-}
-
-function viewOf(bytes: Bytes): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

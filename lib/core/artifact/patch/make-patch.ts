@@ -41,6 +41,8 @@ export interface TreeOnDisk {
   readonly manifest: Manifest
   /** Saves computing it from the manifest. */
   readonly treeDigest?: Bytes
+  /** Its files were hashed as they were written, to a folder that nothing else uses. */
+  readonly isVerified?: boolean
 }
 
 export type Compression = 'fast' | 'best'
@@ -288,7 +290,7 @@ function sizeOf({ start, end }: ByteRange): number {
 }
 
 interface Check {
-  readonly from: { readonly folder: string; readonly manifest: Manifest }
+  readonly from: TreeOnDisk
   readonly to: Manifest
   /** The new contents, and for each window whether an earlier check saw it produce its part. */
   readonly verified?: {
@@ -324,7 +326,7 @@ async function reproducesTree(
   const header = decodePatchHeader(bytes)
   if (header.size + payloadSize(header) !== patch.size) return false
   const tree = decodeDelta(await readStream(patch, header.size, header.delta), from.manifest)
-  for (const { path, size, hash } of tree.sources) {
+  for (const { path, size, hash } of from.isVerified === true ? [] : tree.sources) {
     if (!equal(await hashFile(disk, `${from.folder}/${path}`, size), hash)) return false
   }
   const source = new ConcatenatedFiles(disk, from.folder, tree.sources)

@@ -7,11 +7,18 @@ import type { Disk } from '../../base/ports.ts'
 import { KIB, MIB } from '../../base/units.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import { CoreHasher } from '../core-hasher.ts'
-import type { Pack } from '../pack.ts'
+import type { PackLayout } from '../pack.ts'
 import { chunkDownloadBytes, type BaseTree } from './chunk-download.ts'
 import { encodePatchIndex, routeBlockBytes, type PatchIndexItem } from './core-index.ts'
 import type { WindowEncoder, WindowStreams } from './encode-window.ts'
-import { digestOf, inTurn, makePatch, type MakePatchOptions, type Patch } from './make-patch.ts'
+import {
+  digestOf,
+  inTurn,
+  makePatch,
+  type Compression,
+  type MakePatchOptions,
+  type Patch
+} from './make-patch.ts'
 
 /** Maximum number of earlier releases per patch core. Most of the gain is from the last three. */
 export const maxPatchBases = 8
@@ -38,7 +45,7 @@ export interface PatchPack {
 
 export interface PatchPackOptions extends MakePatchOptions {
   /** The new tree and its `packTree` result. */
-  readonly to: { readonly folder: string; readonly pack: Pack }
+  readonly to: { readonly folder: string; readonly pack: PackLayout }
   /** Earlier trees, newest first. */
   readonly bases: readonly BaseTree[]
   /** Larger trees get no solid stream. By default, `compression` decides. */
@@ -61,6 +68,15 @@ const largeTreeMinBytes = 8 * MIB
  */
 const solidBytesMax = { best: 512 * MIB, fast: 256 * KIB }
 
+/** Whether `packPatches` tries a solid stream, for which it reads every file. */
+export function hasSolidStream(
+  { bytes }: PackLayout,
+  compression: Compression,
+  solidMax = solidBytesMax[compression]
+): boolean {
+  return bytes <= solidMax
+}
+
 /**
  * Generates the patches, verifies each by applying it, and lays them out as a static core: the
  * index, then the routes in 256 KiB blocks. Returns null if no patch saves enough, in which case
@@ -72,8 +88,7 @@ export async function packPatches(
 ): Promise<PatchPack | null> {
   const { pack } = options.to
   const bases = options.bases.slice(0, maxPatchBases)
-  const { compression = 'best', solidMax = solidBytesMax[compression] } = options
-  const hasSolid = pack.bytes <= solidMax
+  const hasSolid = hasSolidStream(pack, options.compression ?? 'best', options.solidMax)
   const patches = await makeAll(disk, hasSolid ? [...bases, null] : bases, options)
   const routes: PendingItem[] = []
   const costs: BaseCost[] = []
@@ -143,7 +158,7 @@ async function makeAll(
   )
 }
 
-function worthwhileSolid(solid: Patch | null, { core }: Pack): Patch | null {
+function worthwhileSolid(solid: Patch | null, { core }: PackLayout): Patch | null {
   const share = maxSolidPerMille[core.bytes < largeTreeMinBytes ? 'small' : 'large']
   return solid !== null && 1_000 * solid.bytes.byteLength <= share * core.bytes ? solid : null
 }

@@ -2,6 +2,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { ByteSink } from '../byte-codec.ts'
 import type { PatchOp } from './align.ts'
+import { commonLength } from './unchanged-runs.ts'
 
 /** The streams of one window. Each is compressed separately. */
 export interface PatchStreams {
@@ -53,9 +54,9 @@ export function literalStreams(target: Bytes): PatchStreams {
 /** Writes (equal, differing) run lengths for one copy. Only the first equal run may be empty. */
 function encodeCopy(source: Bytes, target: Bytes, zeros: ByteSink, differences: ByteSink): void {
   const size = target.byteLength
+  const pair = { source, target }
   for (let offset = 0; offset < size;) {
-    let end = offset
-    while (end < size && source[end] === target[end]) end += 1
+    let end = offset + commonLength(pair, offset, offset, size - offset)
     zeros.varint(end - offset)
     offset = end
     while (end < size && source[end] !== target[end]) {

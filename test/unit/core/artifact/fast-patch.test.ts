@@ -9,6 +9,7 @@ import { extractBase } from '../../../../lib/core/artifact/patch/extract-base.ts
 import { findStreamsQuickly } from '../../../../lib/core/artifact/patch/hash-matcher.ts'
 import { inTurn, makePatch, splitAround } from '../../../../lib/core/artifact/patch/make-patch.ts'
 import { packPatches } from '../../../../lib/core/artifact/patch/pack-patches.ts'
+import { rangesToSearch } from '../../../../lib/core/artifact/patch/unchanged-runs.ts'
 import type { PatchWindow } from '../../../../lib/core/artifact/patch/windows.ts'
 import { unpackTree } from '../../../../lib/core/artifact/unpack.ts'
 import { memoryCache } from '../../../../lib/core/artifact/work-cache.ts'
@@ -57,6 +58,40 @@ test('a patch of moved and relinked code is within 5% of the best', async (t) =>
   const best = (await makePatch(disk, old, now))?.bytes.length ?? 0
   const fast = (await makePatch(disk, old, now, { compression: 'fast' }))?.bytes.length ?? Infinity
   t.ok(fast <= 1.05 * best && fast < 6_000, `${fast} against ${best}`)
+})
+
+test('long parts of a large file round-trip in any order, and only new bytes are sent', async (t) => {
+  const source = concat([noise(4 * MIB), new Uint8Array(300 * KIB), noise(MIB, 2)])
+  const part = fc.record({
+    at: fc.nat(source.length - 20 * KIB),
+    size: fc.constantFrom(20 * KIB, 100_001, 2 * MIB),
+    added: fc.constantFrom(0, 2, 3_000)
+  })
+  await fc.assert(
+    fc.asyncProperty(fc.array(part, { minLength: 1, maxLength: 4 }), async (parts) => {
+      const target = concat(
+        parts.flatMap(({ at, size, added }, i) => [
+          source.subarray(at, at + size),
+          noise(added, 9 + i)
+        ])
+      )
+      const streams = findStreamsQuickly(source, target, noop)
+      const newBytes = parts.reduce((sum, { added }) => sum + added + 100, 0)
+      const isSmall = streams.extra.length + streams.differences.length <= newBytes
+      return isSmall && equal(await applyStreams(source, target.length, streams), target)
+    }),
+    { numRuns: 10 }
+  )
+  t.pass('10 targets')
+})
+
+test('only the surroundings of a few changes are searched, and all of a file that differs', (t) => {
+  const source = noise(5 * MIB)
+  const searched = (target: Uint8Array): number =>
+    rangesToSearch(source, target).reduce((sum, { start, end }) => sum + end - start, 0)
+  const edited = concat([source.subarray(0, MIB), noise(3, 2), source.subarray(MIB)])
+  t.ok(searched(edited) < 200 * KIB)
+  t.is(searched(concat([source.subarray(0, 2 * MIB), noise(3 * MIB, 2)])), source.length)
 })
 
 function covers(windows: readonly PatchWindow[], size: number, max: number): boolean {
@@ -162,7 +197,8 @@ test('the replaced files of a base give its patch, and the size that a node fetc
   const now = await packFolder(await writeTree(`${top}/now`, { big, moved: spec.kept, new: 'x' }))
   const { manifest } = now.pack
   const { signal } = new AbortController()
-  const base = await extractBase(disk, { ...old, next: manifest, into: `${top}/base`, signal })
+  const next = { folder: `${top}/now`, pack: now.pack }
+  const base = await extractBase(disk, { ...old, next, into: `${top}/base`, signal })
   t.alike(
     [await disk.list(base.folder), await disk.list(`${base.folder}/d`)],
     [['big', 'd'], ['gone']]
