@@ -2,6 +2,8 @@
 import { equal, fromText, toText, type Bytes } from '../core/base/bytes.ts'
 import { OtaError } from '../core/base/errors.ts'
 import { Authority } from '../core/authority/authority.ts'
+import { LoadCache } from '../core/authority/load-cache.ts'
+import { memoize } from '../core/base/memoize.ts'
 import { noop } from '../core/base/noop.ts'
 import { encodeStatement } from '../core/records/authority/statement.ts'
 import type { PublisherContext } from './context.ts'
@@ -56,6 +58,9 @@ export async function requireAuthority(publisher: PublisherContext): Promise<Aut
   })
 }
 
+/** By network. The steps of a command open the home one after another. */
+const cachesOf = memoize<PublisherContext['paths'], Map<string, LoadCache>>(() => new Map())
+
 export async function openAuthorityFor(
   publisher: PublisherContext,
   join: Join
@@ -64,10 +69,14 @@ export async function openAuthorityFor(
   for (const folder of ['trusted', 'pending']) {
     await disk.makeFolder(`${paths.home}/${folder}`, 0o700)
   }
+  const caches = cachesOf(paths)
+  const cache = caches.get(toZ32(join.network)) ?? new LoadCache()
+  caches.set(toZ32(join.network), cache)
   return await Authority.open(disk, noop, {
     folder: paths.home,
     join: formatJoin(join.network, join.checkpoint),
-    nowMs: () => clock.wallMs()
+    nowMs: () => clock.wallMs(),
+    cache
   })
 }
 

@@ -23,6 +23,7 @@ import {
   type StatementFile,
   type ChannelHeight
 } from './statement-store.ts'
+import type { LoadCache } from './load-cache.ts'
 import { DeferredStatements, shouldDefer } from './deferred-statements.ts'
 import { offeredBytes, offeredIds, StatementRequests } from './statement-exchange.ts'
 
@@ -33,6 +34,8 @@ export interface AuthorityOptions extends Pick<Retention, 'statementsMax'> {
   readonly join: string | Join
   /** Current unix time in ms. Used only for alarms; it never affects the trust state. */
   readonly nowMs: () => number
+  /** Must always be used with the same network. */
+  readonly cache?: LoadCache
 }
 
 /**
@@ -71,19 +74,22 @@ export class Authority {
    * chain conflicts with the join string's checkpoint. Disk errors propagate.
    */
   static async open(disk: Disk, log: Log, options: AuthorityOptions): Promise<Authority> {
-    const { join: joinOption } = options
+    const { join: joinOption, cache } = options
     const { network, checkpoint } =
       typeof joinOption === 'string' ? parseJoin(joinOption) : joinOption
     const files = new StatementStore(disk, log, options.folder, network)
     const { join, heights } = await files.readSeen()
-    const storedFiles = await files.read()
+    const storedFiles = await files.read(cache)
     const adopted = await files.repairSeen({ join, heights }, storedFiles)
     const stored = [...storedFiles.values()].map(({ statement, place }) => ({
       statement,
       settled: place === 'trusted'
     }))
     const roots = { network, checkpoint, adopted }
-    const restored = attempt(() => restoreTrustState(roots, stored), 'BOOTSTRAP_MISMATCH')
+    const restored = attempt(
+      () => cache?.restore(roots, stored) ?? restoreTrustState(roots, stored),
+      'BOOTSTRAP_MISMATCH'
+    )
     if (isOtaError(restored)) {
       throw files.mismatchError(`trusted/${toZ32(network)}`, 'is damaged', restored)
     }

@@ -9,6 +9,7 @@ import { statementId } from '../trust/ids.ts'
 import { readStatement } from '../trust/intake/read-statement.ts'
 import { formatJoin, parseJoin, type Join } from '../trust/join-string.ts'
 import { fromZ32, toZ32 } from '../trust/z32.ts'
+import type { LoadCache } from './load-cache.ts'
 
 /** A statement read from disk, and the subfolder it was in. */
 export interface StatementFile {
@@ -51,7 +52,7 @@ export class StatementStore {
    * Reads all statements, keyed by hex id. Damaged files are moved aside, to be fetched from peers
    * again. Throws `BOOTSTRAP_MISMATCH` if the first trust is damaged or another network's.
    */
-  async read(): Promise<ReadonlyMap<string, StatementFile>> {
+  async read(cache?: LoadCache): Promise<ReadonlyMap<string, StatementFile>> {
     const found = new Map<string, StatementFile>()
     for (const place of ['pending', 'trusted'] as const) {
       await this.#disk.makeFolder(`${this.#folder}/${place}`)
@@ -62,7 +63,7 @@ export class StatementStore {
         // Other files, such as temporary ones, are left alone.
         const id = orNull(() => fromZ32(name), 'USAGE')
         if (id === null) continue
-        const statement = await this.#readOne(place, id)
+        const statement = await this.#readOne(place, id, cache)
         if (statement === null) continue
         // Finish an interrupted move from `pending` to `trusted`.
         if (found.has(toHex(id))) await this.remove('pending', id)
@@ -145,16 +146,19 @@ export class StatementStore {
     await this.#disk.writeDurable(`${this.#folder}/digests`, bytes)
   }
 
-  async #readOne(place: StatementFolder, id: Bytes): Promise<Statement | null> {
+  async #readOne(place: StatementFolder, id: Bytes, cache?: LoadCache): Promise<Statement | null> {
     const bytes = await this.#disk.read(this.#path(place, id))
     if (bytes === null) return null
-    try {
+    const decode = (): Statement => {
       const statement = decodeStatement(bytes)
       if (!equal(statementId(statement.canonical), id)) {
         throw new OtaError('NOT_CANONICAL', 'the statement id does not match the file name')
       }
       readStatement(this.#network, statement)
       return statement
+    }
+    try {
+      return cache?.decode(id, bytes, decode) ?? decode()
     } catch (error) {
       if (!isOtaError(error)) throw error
       const file = `${place}/${toZ32(id)}`

@@ -3,13 +3,15 @@ import {
   linkSync,
   lstatSync,
   readSync,
+  statSync,
   readdirSync,
+  readFileSync,
   readlinkSync,
   unlinkSync,
   type Dirent
 } from 'node:fs'
 import { setImmediate as yieldToLoop } from 'node:timers/promises'
-import { alloc, type Bytes } from '../../core/base/bytes.ts'
+import { alloc, plain, type Bytes } from '../../core/base/bytes.ts'
 import type { Disk, Stat } from '../../core/base/ports.ts'
 import { MIB, SECOND } from '../../core/base/units.ts'
 import { FileCloner, type LinkCalls } from './file-cloner.ts'
@@ -78,6 +80,11 @@ export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
 
   const blocking: Disk = {
     ...disk,
+    async read(path, bytesMax) {
+      if (bytesMax !== undefined) return await disk.read(path, bytesMax)
+      const bytes = await run('read', path, () => unlessMissing(() => readIfShort(path)))
+      return bytes === 'long' ? await disk.read(path) : bytes
+    },
     readAt: (path, offset, size, into) =>
       size > shortBytes
         ? disk.readAt(path, offset, size, into)
@@ -108,6 +115,13 @@ function unlessMissing<T>(call: () => T): T | null {
     if (['ENOENT', 'ENOTDIR'].includes(errnoOf(error) ?? '')) return null
     throw error
   }
+}
+
+/** `long` also for a pipe or a device, which may never end. */
+function readIfShort(path: string): Bytes | null | 'long' {
+  const found = statSync(path, { throwIfNoEntry: false })
+  if (found === undefined) return null
+  return found.isFile() && found.size <= shortBytes ? plain(readFileSync(path)) : 'long'
 }
 
 function readPart(path: string, offset: number, size: number, part = alloc(size)): Bytes {
