@@ -51,6 +51,8 @@ function mapStackTraces(bundle: URL): void {
   }
   Error.prepareStackTrace = (error, frames) => {
     const trace = String(format(error, frames))
+    // Node's streams format the trace of every failed call, and reading the map takes half a second.
+    if ('syscall' in error) return trace
     try {
       return trace.replaceAll(/(file:\S+):(\d+):(\d+)/g, (text, url, line, column) =>
         url === bundle.href ? (locate(Number(line), Number(column)) ?? text) : text
