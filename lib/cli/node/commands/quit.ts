@@ -1,6 +1,7 @@
 /** `ota-node quit`, which must not be undone by systemd. */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { OtaError } from '../../../core/base/errors.ts'
 import { serviceOf, systemctl, unitsOf } from '../../../daemon/systemd/service-manager.ts'
 import { runningPid } from '../../../host/launcher/pid-files.ts'
@@ -8,9 +9,12 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { resolveHome } from '../paths.ts'
 import { sendCommand } from './control.ts'
 
+const pollMs = 100
+
 export async function quit(context: CommandContext): Promise<CommandResult> {
   const { flags, out, signal } = context
-  const launcher = runningPid(join(resolveHome(context), 'run'), 'launcher.pid')
+  const run = join(resolveHome(context), 'run')
+  const launcher = runningPid(run, 'launcher.pid')
   const name = launcher === null ? null : await serviceOf(launcher)
   const unit = `ota-node@${name}`
   if (name !== null && flags.has('keep-app')) {
@@ -28,5 +32,23 @@ export async function quit(context: CommandContext): Promise<CommandResult> {
   const environment = await readFile(`/proc/${launcher}/environ`, 'utf8').catch(() => '')
   if (environment.split('\0').includes(`SYSTEMD_EXEC_PID=${launcher}`))
     out.warn('systemd may start this node again; to prevent that, stop its unit with systemctl')
-  return await sendCommand(context, 'quit', flags.has('keep-app') ? { 'keep-app': 'yes' } : {})
+  const args = flags.has('keep-app') ? { 'keep-app': 'yes' } : {}
+  const result = await sendCommand(context, 'quit', args)
+  // A hook must not wait for the node that waits for it, and process 1 takes this command with it.
+  if (context.terminal.env['OTA_OP'] !== undefined || launcher === 1) return result
+  return { ...result, ...(await awaitExit(context, run)) }
+}
+
+/** The launcher exits after the app. Until then, a second copy of the app must not start. */
+async function awaitExit(context: CommandContext, run: string): Promise<CommandResult | null> {
+  const endMs = performance.now() + (context.timeoutMs ?? Infinity)
+  while (runningPid(run, 'launcher.pid') !== null) {
+    if (performance.now() >= endMs)
+      return {
+        code: 'TIMEOUT',
+        message: 'the app has not exited yet, and the node goes on stopping it'
+      }
+    await sleep(pollMs, undefined, { signal: context.signal })
+  }
+  return null
 }

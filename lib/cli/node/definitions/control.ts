@@ -196,7 +196,8 @@ and waits for your decision.`
   }),
   {
     name: 'quit',
-    description: `Stops the app, daemon and launcher, like sending SIGTERM to ota-node run. A service
+    description: `Stops the app, daemon and launcher, like sending SIGTERM to ota-node run, and waits
+until they have exited. A service
 stays stopped until systemctl starts it or the machine boots.`,
     flags: {
       'keep-app':
