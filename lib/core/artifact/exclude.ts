@@ -54,6 +54,15 @@ export async function readIncludes(
   return compile(lines, 'unignored')
 }
 
+/** Tests a path against the folder's `.gitignore`, or is null without one. Expects a slash after a folder. */
+export async function readGitignore(
+  disk: Disk,
+  folder: string
+): Promise<((path: string) => boolean) | null> {
+  const lines = await readPatterns(disk, folder, '.gitignore')
+  return lines && compile(lines, 'ignored')
+}
+
 /** With `.otaexec`, exactly the files it matches are executable, on every platform. */
 async function applyExecFile(disk: Disk, folder: string): Promise<Disk> {
   const lines = await readPatterns(disk, folder, execFile)

@@ -82,7 +82,7 @@ export async function refuseIgnored(
   const { out } = operation
   const { input: folder } = contents
   if (folder === null) return
-  const ignored = await listIgnored(operation, earlier.publisher, folder, contents)
+  const ignored = await listIgnored(earlier.publisher, folder, contents)
   if (ignored.length === 0) return
   const before = await publishedPaths(operation, earlier, contents.artifact)
   const isKnown = (root: string): boolean =>
@@ -100,7 +100,6 @@ export async function refuseIgnored(
 }
 
 async function listIgnored(
-  { out }: Operation,
   { disk }: PublisherContext,
   folder: string,
   contents: Contents
@@ -111,7 +110,7 @@ async function listIgnored(
   const isIncluded = await readIncludes(disk, folder, exclude)
   const commands = otaJson === null ? [] : [otaJson, ...(otaJson.processes ?? [])]
   const programs = commands.map(({ start }) => programPath(start))
-  const found = await findIgnored(disk, {
+  return await findIgnored(disk, {
     folder,
     manifest,
     isDeclared: (path) =>
@@ -119,10 +118,6 @@ async function listIgnored(
       otaJson?.assets?.some((one) => path.startsWith(`${one.folder}/`)) === true,
     isChosen: (path) => isIncluded(path) || isAllowed(contents, path)
   })
-  if (found !== 'missing') return found
-  if ((await disk.stat(`${folder}/.gitignore`)) !== null)
-    out.warn('git is not installed, so the files that .gitignore lists are published too')
-  return []
 }
 
 async function publishedPaths(

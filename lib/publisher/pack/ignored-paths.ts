@@ -1,6 +1,7 @@
 /** Finds the paths of a tree that git ignores, and that nobody has chosen to publish. */
 import type { Manifest } from '../../core/artifact/manifest.ts'
 import { ancestorFolders } from '../../core/artifact/path-rules.ts'
+import { readGitignore } from '../../core/artifact/exclude.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { buildFolderOf, isDependencyOrBuildFile, pythonSourceOf } from './build-output.ts'
 import { GitFolder } from './git.ts'
@@ -26,13 +27,13 @@ export function contentPaths({ entries }: Manifest): readonly string[] {
   return entries.flatMap((entry) => (entry.tag === 'file' && entry.size > 0 ? entry.path : []))
 }
 
-/** A folder that git ignores as a whole is listed once, with a slash. `missing`: git is not installed. */
+/** A folder that git ignores as a whole is listed once, with a slash. */
 export async function findIgnored(
   disk: Disk,
   { folder, manifest, isDeclared, isChosen }: PackedFolder
-): Promise<readonly string[] | 'missing'> {
-  const top = await GitFolder.open(folder)
-  if (top === 'missing') return top
+): Promise<readonly string[]> {
+  const opened = await GitFolder.open(folder)
+  const top = opened === 'missing' ? null : opened
   if (top !== null && (await top.isIgnored())) return []
   const all = contentPaths(manifest)
   const isShipped = new Set(all)
@@ -43,9 +44,11 @@ export async function findIgnored(
     (path) => isBytecodeAlone(path) && !isDependencyOrBuildFile(pythonSourceOf(path))
   )
   const ignored: IgnoredFile[] = []
-  for (const [prefix, paths] of await byRepository(disk, folder, [...own, ...bytecode])) {
-    const git = prefix === '' ? top : await GitFolder.open(`${folder}/${prefix}`)
-    if (git !== null && git !== 'missing') ignored.push(...(await ignoredIn(git, prefix, paths)))
+  const marker = opened === 'missing' ? '.gitignore' : '.git'
+  for (const [prefix, paths] of await groupBelow(disk, folder, marker, [...own, ...bytecode])) {
+    const git = prefix === '' ? opened : await GitFolder.open(`${folder}/${prefix}`)
+    if (git === 'missing') ignored.push(...(await listedIn(disk, folder, prefix, paths)))
+    else if (git !== null) ignored.push(...(await ignoredIn(git, prefix, paths)))
   }
   const isIgnored = new Set(ignored.map(({ path }) => path))
   const kept = own.filter((path) => !isIgnored.has(path))
@@ -69,23 +72,42 @@ function foldersOf(path: string): readonly string[] {
 }
 
 /**
- * Groups paths under each repository that contains them, since git does not look into a submodule.
- * The keys are empty or end in a slash.
+ * Groups paths under the top, and under each folder that has `marker` and so rules of its own, as a
+ * submodule has. The keys are empty or end in a slash.
  */
-async function byRepository(
+async function groupBelow(
   disk: Disk,
   folder: string,
+  marker: string,
   paths: readonly string[]
 ): Promise<ReadonlyMap<string, readonly string[]>> {
   const groups = new Map([['', paths]])
   for (const prefix of new Set(paths.flatMap(foldersOf))) {
-    if ((await disk.stat(`${folder}/${prefix}.git`)) === null) continue
+    if ((await disk.stat(`${folder}/${prefix}${marker}`)) === null) continue
     groups.set(
       prefix,
       paths.filter((path) => path.startsWith(prefix))
     )
   }
   return groups
+}
+
+/** Without git, what a `.gitignore` lists counts as ignored, whether it is tracked or not. */
+async function listedIn(
+  disk: Disk,
+  folder: string,
+  prefix: string,
+  paths: readonly string[]
+): Promise<readonly IgnoredFile[]> {
+  const isListed = await readGitignore(disk, `${folder}/${prefix}`)
+  if (isListed === null) return []
+  return paths
+    .map((path) => path.slice(prefix.length))
+    .filter((path) => isListed(pythonSourceOf(path)))
+    .map((path) => ({
+      path: prefix + path,
+      root: prefix + (foldersOf(path).find(isListed) ?? path)
+    }))
 }
 
 async function ignoredIn(

@@ -97,6 +97,20 @@ test("a nested repository's rules and the bytecode of an ignored source count", 
   t.alike(await refused(), [bytecode, 'lib/a.db'])
 })
 
+test('without git, each .gitignore in the folder is applied all the same', async (t) => {
+  const built = ['node_modules/a/dump.sql', 'dist/app.js', 'keep.sql']
+  const { write, refused } = await checkout(t, 'node_modules dist *.sql !keep.sql /old', built)
+  const path = process.env['PATH']
+  t.teardown(() => void (process.env['PATH'] = path))
+  process.env['PATH'] = await t.tmp()
+  t.alike(await refused(), [])
+  write('data/.gitignore', '*.csv\n')
+  for (const leak of ['dump.sql', 'old/dist/users', 'data/users.csv']) write(leak)
+  t.alike(await refused(), ['data/users.csv', 'dump.sql', 'old/'])
+  write('.otaignore', '.git\n/old/\n/data/users.csv\n!/dump.sql\n')
+  t.alike(await refused(), [])
+})
+
 test('a folder that git ignores as a whole ships', async (t) => {
   const { signers, write, refused } = await checkout(t, '/stage *.sql', [
     'stage/a.sql',
