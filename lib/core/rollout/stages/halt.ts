@@ -114,9 +114,15 @@ export function confirmHalt(context: RolloutContext, run: Run): Run {
   return wakeup.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
 }
 
+/**
+ * A sync brings all reports of a queue. Time can add to that only in stages, whose baseline goes on
+ * reporting, and where silent nodes may return.
+ */
 function isHaltConfirmed(context: RolloutContext, run: Run, crossedMs: number): boolean {
-  const isOver = context.wakeup.reached(crossedMs + context.facts.rollout.policy.gate.settleMs)
-  return isOver && isSettled(context, crossedMs) && isCovered(context, run)
+  const { rules, policy } = context.facts.rollout
+  const needsTime = rules.hasStages || hasRepeatedSilence(context, run)
+  if (needsTime && !context.wakeup.reached(crossedMs + policy.gate.settleMs)) return false
+  return isSettled(context, crossedMs) && isCovered(context, run)
 }
 
 /** Halts a completed rollout whose nodes have failed in the hours since. */

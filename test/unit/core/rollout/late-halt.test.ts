@@ -1,7 +1,7 @@
 /** Tests which failures halt a paced rollout, before and after its completion. */
 import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
-import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
+import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { MeasuringFleet } from '../../../support/core/rollout/measuring-fleet.ts'
@@ -138,5 +138,16 @@ test('late failures halt stages only if the old version had fewer', (t) => {
     for (const node of nodesOf(hasPassed).slice(0, after)) fleet.fail(node, 1)
     fleet.advance(10 * MINUTE)
     t.is(fleet.phases, phase, `${before} failed before, and ${after} after`)
+  }
+})
+
+test('a queue halts as soon as its nodes have synced after the deciding report', (t) => {
+  for (const phase of ['filling', 'completed']) {
+    const fleet = new MeasuringFleet({ nodes: 3 })
+    fleet.advance(HOUR, () => fleet.phases === phase && fleet.upgraded.length > 0)
+    fleet.advance(MINUTE)
+    fleet.fail(fleet.upgraded[0], 2)
+    fleet.run(30 * SECOND)
+    t.is(fleet.phases, 'halted', phase)
   }
 })
