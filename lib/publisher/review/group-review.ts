@@ -18,6 +18,8 @@ export interface GroupSubject {
   /** Those that are known here. */
   readonly otaJsons: readonly OtaJson[]
   readonly hasMembers: boolean
+  /** The network has independent operators, which lowers the default limit. */
+  readonly isIndependent?: boolean
   /** Null if the nodes cannot be asked. */
   readonly fleet: {
     readonly network: Bytes
@@ -38,11 +40,12 @@ export function reviewGroups(subject: GroupSubject): GroupReview {
     // No group is larger than the channel.
     const members = release.policy.plan.nodes
     const stops = otaJsons.some(({ handover }) => handover.class === 'exclusive')
+    const maxUnavailable = defaultLimit(members, subject.isIndependent)
     const warning =
       limit?.maxUnavailable !== undefined
         ? sizeWarning({ members, maxUnavailable: limit.maxUnavailable })
         : isChain && stops && hasMembers && hasDefaultLimit(members)
-          ? twoThirdsWarning({ members, maxUnavailable: defaultLimit(members) }, { isSet: false })
+          ? twoThirdsWarning({ members, maxUnavailable }, { isSet: false })
           : null
     return { lines: [], isBlocked: false, warnings: warning === null ? [] : [warning] }
   }

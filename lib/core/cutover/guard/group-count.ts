@@ -31,7 +31,10 @@ export function hasDefaultLimit(members: number): boolean {
   return members >= defaultMembersMin && members <= defaultMembersMax
 }
 
-/** The most members of a channel that Upswell stops at once by default: fewer than half. */
-export function defaultLimit(members: number): number {
-  return Math.max(1, Math.ceil(members / 2) - 1)
+/**
+ * The most members of a channel that Upswell stops at once by default: fewer than half. Among
+ * independent operators it is fewer than a third, since many chains need over two thirds.
+ */
+export function defaultLimit(members: number, isIndependent = false): number {
+  return Math.max(1, Math.ceil(members / (isIndependent ? 3 : 2)) - 1)
 }

@@ -34,6 +34,8 @@ export interface StopFacts {
   readonly rule?: StopRule | undefined
   /** Somebody has asked for the stop, and waits for it. */
   readonly isManual?: boolean
+  /** The network has independent operators, which lowers the default. */
+  readonly isIndependent?: boolean
   readonly isOutdated?: (key: string) => boolean
 }
 
@@ -138,7 +140,7 @@ function waitByDefault(facts: StopFacts, others: readonly string[]): StopWait | 
     const answer = inquiry.answers.get(key)
     return (answer?.state !== 'available' && answer?.state !== 'down') || !isCurrent(facts, answer)
   })
-  if (hasRoom(missing.length, defaultLimit(counted.length + 1))) return null
+  if (hasRoom(missing.length, defaultLimit(counted.length + 1, facts.isIndependent))) return null
   const members = missing.flatMap((key) => describeMember(facts, key) ?? [])
   return { cause: members.length > 0 ? 'turn' : 'asking', members }
 }

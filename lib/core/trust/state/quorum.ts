@@ -1,6 +1,7 @@
 /** Role lookups and k-of-n threshold counting. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { memoize } from '../../base/memoize.ts'
+import { isPrivate } from '../../records/authority/privacy.ts'
 import { ROLE, type Member, type Role, type RoleName } from '../../records/authority/roles.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 import type { KnownStatement } from './known-statement.ts'
@@ -49,6 +50,11 @@ export function countSigners(
   const role = findRole(trust, name)
   const found = membersAmong(role?.members ?? [], signers)
   return { have: found.length, need: Math.max(1, role?.threshold ?? 1), signers: found }
+}
+
+/** Whether releases need several signatures, and anyone may run a node. No one team owns such a network. */
+export function hasIndependentOperators(trust: Trust | null | undefined): boolean {
+  return !!trust && !isPrivate(trust) && (findRole(trust, 'release')?.threshold ?? 1) > 1
 }
 
 export function hasQuorum({ have, need }: QuorumCount): boolean {

@@ -23,6 +23,7 @@ import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { awaitedMembersMax } from '../../../core/records/status-report.ts'
 import type { GroupRequest, RequestPurpose } from '../../../core/records/frames/group.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
+import { hasIndependentOperators } from '../../../core/trust/state/quorum.ts'
 import { fromZ32, toShortZ32 } from '../../../core/trust/z32.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
@@ -419,6 +420,7 @@ export class StopController {
       inquiry,
       rule: this.#ruleFor(this.#want),
       isManual: this.#want.cause === 'manual',
+      isIndependent: hasIndependentOperators(services.authority.trustState.trust?.body),
       isOutdated: (key) => this.#deps.port.isOutdated(fromHex(key))
     })
   }

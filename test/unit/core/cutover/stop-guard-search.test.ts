@@ -44,13 +44,13 @@ class Group {
   readonly #slowness: number
   readonly #messages: { from: Member; to: Member; deliver: () => void }[] = []
 
-  constructor(seed: number, rules: Rules, isStrict: boolean) {
+  constructor(seed: number, rules: Rules, isStrict: boolean, share: number) {
     this.#random = new SeededRandom(seed)
     this.#rules = rules
     this.#isStrict = isStrict
     this.#slowness = 1 + this.#below(10)
     const size = 3 + this.#below(5)
-    this.limit = isStrict ? 1 + this.#below(size - 2) : Math.ceil(size / 2) - 1
+    this.limit = isStrict ? 1 + this.#below(size - 2) : Math.max(1, Math.ceil(size / share) - 1)
     this.members = Array.from({ length: size }, (_, index) => ({
       key: `m${index}`,
       app: 'serving',
@@ -176,8 +176,8 @@ class Group {
   }
 }
 
-function play(seed: number, rules = product, isStrict = true): Group {
-  const group = new Group(seed, rules, isStrict)
+function play(seed: number, rules = product, isStrict = true, share = 2): Group {
+  const group = new Group(seed, rules, isStrict, share)
   // The default promises nothing about members that stay silent.
   if (!isStrict) group.endFaults()
   for (let i = 0; i < 3_000; i++) group.step()
@@ -205,6 +205,15 @@ test('by default, fewer than half of the members stop at once', (t) => {
   const groups = seeds.map((seed) => play(seed, product, false))
   t.alike(violations(groups), [])
   t.ok(groups.some(({ mostStopped }) => mostStopped >= 2))
+})
+
+test('among independent operators, fewer than a third stop at once', (t) => {
+  const independent: Rules = {
+    ...product,
+    decideStop: (facts) => decideStop({ ...facts, isIndependent: true })
+  }
+  t.alike(violations(seeds.map((seed) => play(seed, independent, false, 3))), [])
+  t.ok(violations(seeds.map((seed) => play(seed, product, false, 3))).length > 0)
 })
 
 const mutants: Record<string, Partial<Rules>> = {
