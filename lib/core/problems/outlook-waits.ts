@@ -13,6 +13,7 @@ import {
   quoteWait,
   type OutlookFacts
 } from './outlook-facts.ts'
+import { remedy } from './remedy.ts'
 import type { WaitCause } from './types.ts'
 import { waitOfKind, type Wait } from '../rollout/state/wait.ts'
 
@@ -66,6 +67,10 @@ export function findCourse(facts: OutlookFacts): Course {
     const names = nameListed(facts, obstacle.nodes)
     const some = obstacle.kind === 'unpassed' && obstacle.nodes.count > 1 ? 'one of ' : ''
     return waitFor('unpassed', `${some}${names} to pass it, before more nodes install it`)
+  }
+  if (view.next?.kind === 'tester') {
+    const { command } = remedy('', { kind: 'widen-all', release: facts.release })
+    return waitFor('members', `a tester to pass it; to go on without one, run: ${command}`)
   }
   const isTesting = view.canaries > view.good + view.failures
   if (awaitedMembers && !isTesting) return waitFor('members', awaitedMembers)

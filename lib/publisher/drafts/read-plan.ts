@@ -13,7 +13,10 @@ import { zoneOffset } from '../../host/config/time-zone.ts'
 import { loadNarrowing, resolveReleaseArgument } from '../home/release-argument.ts'
 import { openAuthority } from '../trust-store.ts'
 import { userFileBytesMax } from '../../core/base/limits.ts'
-import { withLastingHold } from '../../core/records/authority/pace-extension.ts'
+import { withFirstStage, withLastingHold } from '../../core/records/authority/pace-extension.ts'
+import { HOUR } from '../../core/base/units.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { hasIndependentOperators } from '../../core/trust/state/quorum.ts'
 
 /**
  * Reads `--plan`: a preset, or a JSON or TOML policy file. Throws `POLICY_INVALID` for a bad field.
@@ -30,7 +33,8 @@ export async function readPlan(
   const preset = presets.find((name) => name === arg)
   if (arg === null || preset !== undefined) {
     const policy = compilePlan(preset ?? 'auto', census)
-    return { policy, channel: null, kind: null, supersedes: null, fixes: null, floor: null }
+    const head = { channel: null, kind: null, supersedes: null, fixes: null, floor: null }
+    return { policy, ...head, hasDefaultPace: arg === null }
   }
   const bytes = await readPlanFile(publisher, arg)
   const nowMs = publisher.clock.wallMs()
@@ -114,6 +118,12 @@ function toPlainValue(value: Json): unknown {
     )
   }
   return Array.isArray(value) ? value.map(toPlainValue) : value
+}
+
+/** Nobody can repair the nodes of independent operators, so by default the first stage takes an hour. */
+export function withDefaultPace(trust: Trust | undefined, file: PolicyFile): PolicyFile {
+  if (file.hasDefaultPace !== true || !hasIndependentOperators(trust)) return file
+  return { ...file, policy: { ...file.policy, ext: withFirstStage(file.policy.ext, HOUR) } }
 }
 
 /** An open network has no halts, so a failure must hold a rollout for as long as it takes. */

@@ -3,6 +3,7 @@ import { formatShare } from '../../core/base/quantities.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { planRules, type NetworkRules } from '../../core/evidence/modes.ts'
 import type { Rollout } from '../../core/evidence/rollouts.ts'
+import { firstStageOf } from '../../core/records/authority/pace-extension.ts'
 import type { RisePace } from '../../core/records/node-pace.ts'
 import { ampleTraffic, noTraffic } from '../../core/rollout/plan/duration.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
@@ -24,7 +25,7 @@ import type { RolloutSummary, Stage } from './types.ts'
 
 interface ProgressInput extends Partial<FleetPace> {
   readonly rollout: Pick<Rollout, 'policy' | 'stagePlan'>
-  readonly view: Pick<RolloutView, 'stage' | 'good'>
+  readonly view: Pick<RolloutView, 'stage' | 'good'> & Partial<Pick<RolloutView, 'next'>>
   readonly state: RolloutState
   readonly nodes: number
   /** By default, the rules among members. */
@@ -73,6 +74,7 @@ function reachedNodes(steps: readonly Step[], index: number): number {
 
 function currentStep({ rollout, view, nodes }: KnownInput, steps: readonly Step[]): number {
   if (planRules(rollout.policy).hasStages) return Math.max(0, view.stage - 1)
+  if (view.next?.kind === 'first-stage') return 0
   const ends = steps.map((_, index) => reachedNodes(steps, index))
   return ends.filter((end) => end <= view.good && end < nodes).length
 }
@@ -99,6 +101,7 @@ function stepLeftMs(input: KnownInput, steps: readonly Step[], current: number):
   const { rollout, step, view, nodes } = input
   const { policy } = rollout
   const { hasStages, isPacedQueue, isIntermittent } = planRules(policy)
+  if (view.next?.kind === 'first-stage') return view.next.leftMs + syncMs
   const { resultsInMs = null, hasUnstarted = false, isUntimed = false } = step ?? {}
   const whole = steps[current] ?? { durationMs: 0, leadMs: 0 }
   // The nodes that have begun say themselves which rises they await.
@@ -114,9 +117,9 @@ function stepLeftMs(input: KnownInput, steps: readonly Step[], current: number):
   const runningMs = isIntermittent ? null : (step?.runningMs ?? null)
   const spentMs = Math.max(input.elapsedMs, runningMs === null ? 0 : leadMs + runningMs)
   const plannedMs = (hasStages && hasUnstarted ? whole.durationMs : durationMs) - spentMs
+  const observedMs = !hasStages && current === 0 ? firstStageOf(policy) : 0
   const leftMs = Math.max(
-    risesMs,
-    resultsInMs ?? 0,
+    Math.max(risesMs, resultsInMs ?? 0) + observedMs,
     resultsInMs !== null && isPacedQueue ? 0 : plannedMs
   )
   if (leftMs > 0) return leftMs + (step === undefined ? 0 : syncMs)

@@ -29,7 +29,8 @@ import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack
 import { checkParamsOnly, changesOnlyParams } from '../review/params-review.ts'
 import { planOverrides } from '../review/plan-review.ts'
 import { reportSilence } from '../release/roll-call.ts'
-import { readPlan, readPlanHead, protectOpenNetwork } from '../drafts/read-plan.ts'
+import { readPlan, readPlanHead, protectOpenNetwork, withDefaultPace } from '../drafts/read-plan.ts'
+import { withTesters } from '../../core/records/authority/pace-extension.ts'
 import { resolveInHome } from '../home/release-argument.ts'
 import { warnOfExpiry } from '../home/trust-expiry.ts'
 import { matchingArtifact, previousRelease } from '../pack/previous-release.ts'
@@ -174,7 +175,9 @@ async function toProposal(
 ): Promise<Proposal> {
   const isHotfix = request.isHotfix === true
   const preset = isHotfix && census.isIntermittent !== true ? 'urgent' : null
-  const plan = await readPlan(publisher, request.plan ?? preset, census)
+  const file = await readPlan(publisher, request.plan ?? preset, census)
+  const isUrgent = isHotfix || (request.rollsBack ?? request.fixes ?? file.fixes) !== null
+  const plan = isUrgent ? file : withDefaultPace(trustState.trust?.body, file)
   const channel = request.channel ?? plan.channel ?? 'stable'
   const kind =
     request.kind ??
@@ -188,7 +191,8 @@ async function toProposal(
     : protectOpenNetwork(trustState.trust?.body.membership, plan)
   const isChecked = request.rollsBack !== undefined && request.isFleetFailing !== true
   const paced = isHotfix ? asHotfix(signed) : isChecked ? asCheckedRollback(signed) : signed
-  const policy = { ...paced, ext: withAcceptedFindings(paced.ext, request.accepted ?? []) }
+  const ext = census.isIntermittent === true ? withTesters(paced.ext) : paced.ext
+  const policy = { ...paced, ext: withAcceptedFindings(ext, request.accepted ?? []) }
   const ended =
     request.rollsBack === undefined ? request : { ...request, [field]: request.rollsBack }
   const resolve = async (arg: string | null): Promise<Bytes | null> =>

@@ -2,7 +2,8 @@
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { analysisCodes, type StatusReport } from '../../core/records/status-report.ts'
 import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
-import { isRetrying } from '../../core/evidence/reports/reporter.ts'
+import { firstStageMs } from '../../core/rollout/state/first-stage.ts'
+import { hasPassed, isRetrying } from '../../core/evidence/reports/reporter.ts'
 import { outcomeOf, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -142,8 +143,11 @@ function whyPlanStays(
   if (target === 'all' && canaries.some(isRetrying)) return null
   // The first node of a hotfix can hold the others back.
   if (facts.widenTo === 0 && canaries.some(({ result }) => result.kind === 'doubt')) return null
-  if (rules.isImmediate) return 'every node may already upgrade'
-  if (target === 'all') return null
+  // Its followers wait for a first pass.
+  const awaitsPass = rules.isHotfix && facts.widenTo === 0 && !canaries.some(hasPassed)
+  if (rules.isImmediate && !(awaitsPass && target === 'all'))
+    return 'every node may already upgrade'
+  if (target === 'all' || firstStageMs(facts) > 0) return null
   const finish = `to finish it now, run: ota-publish widen ${toShortZ32(facts.id)} --all`
   const stage = Math.max(1, target)
   if (facts.widenTo >= stage) return `the rollout is already widened that far; ${finish}`

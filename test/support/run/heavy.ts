@@ -45,6 +45,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/core/rollout/control-restart.test.ts',
   'test/unit/core/rollout/e-process.test.ts',
   'test/unit/core/rollout/exposure.test.ts',
+  'test/unit/core/rollout/first-stage.test.ts',
   'test/unit/core/rollout/gate/scenarios.test.ts',
   'test/unit/core/rollout/health.test.ts',
   'test/unit/core/rollout/intermittent-plan.test.ts',

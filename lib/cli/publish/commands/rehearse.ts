@@ -16,7 +16,11 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize, formatTable } from '../../../core/base/format-text.ts'
 import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import { createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
-import { readPlan, protectOpenNetwork } from '../../../publisher/drafts/read-plan.ts'
+import {
+  readPlan,
+  protectOpenNetwork,
+  withDefaultPace
+} from '../../../publisher/drafts/read-plan.ts'
 import { rehearsalPage } from '../rehearsal/html-report.ts'
 import { adoptionChart, distributionChart } from '../rehearsal/text-charts.ts'
 import { runSimulation } from '../rehearsal/run-simulation.ts'
@@ -62,7 +66,8 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   const publisher = createPublisherContext(context)
   const network = await readNetwork(context, publisher)
   const file = await readPlan(publisher, flags.text('plan'), requestedNodes, anyRelease)
-  const signed = protectOpenNetwork(network.membership, file)
+  const trust = (await orNull(() => openAuthority(publisher)))?.trustState.trust?.body
+  const signed = protectOpenNetwork(network.membership, withDefaultPace(trust, file))
   const { policy: simulated, given } = toSimulatedPolicy(signed)
   const verifies = flags.text('traffic') === 'verify'
   const requestRate = verifies ? 0 : readRequestRate(context, signed)

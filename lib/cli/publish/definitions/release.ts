@@ -50,7 +50,9 @@ const draftFlags = {
   channel: option('C', 'the channel; default stable'),
   plan: option(
     'P',
-    'auto (default), fast (for trials and staging), urgent, small, short, standard, intermittent, or a policy file (JSON or TOML)'
+    `auto, fast (for trials and staging), urgent, small, short, standard, intermittent, or a policy
+    file (JSON or TOML). The default is auto, with an hour for the first stage in a public or open
+    network that needs several signatures`
   ),
   label: option('VERSION', 'the name of the release; default the version in ota.json'),
   notes: option('FILE', 'release notes, at most 1 KiB'),

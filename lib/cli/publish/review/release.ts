@@ -11,6 +11,7 @@ import {
   type ArtifactReview,
   type ReleaseReview
 } from '../../../publisher/review/review.ts'
+import { firstStageOf } from '../../../core/records/authority/pace-extension.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import { unknownInPolicy } from '../../../core/records/authority/statement-body.ts'
 import { declaredFiles, describeOwnFiles } from '../../../core/records/ota-json/own-files.ts'
@@ -150,6 +151,7 @@ function planRows(review: ReleaseReview): readonly Row[] {
     : planSentence(policy, artifacts[0]?.pace, review.network)
   return [
     main('plan', `${preset}${custom.length > 0 ? ', modified' : ''}: ${sentence}`),
+    ...(isFirst ? [] : firstStageRows(review)),
     ...(awaited
       ? [main('', `counted from the end of the rollout of ${releaseName(awaited)}`)]
       : []),
@@ -169,6 +171,13 @@ function planRows(review: ReleaseReview): readonly Row[] {
       .map((change) => warning(`plan ${changeText(formatPolicyChange(change), 'instead of')}`)),
     ...(previous === null ? [] : droppedSettings(previous.body, custom, otaJsons[0] ?? null))
   ]
+}
+
+function firstStageRows({ release: { policy } }: ReleaseReview): readonly Row[] {
+  const leastMs = firstStageOf(policy)
+  if (leastMs === 0) return []
+  const text = `the first stage is observed for at least ${formatDuration(leastMs)} before any other node starts; --plan auto is quicker`
+  return [main('', text)]
 }
 
 /** Forgetting `--plan FILE` drops its windows, selector and approvals. */

@@ -4,7 +4,11 @@ import type { PoolView } from '../../../core/evidence/pool-view.ts'
 import type { Artifact, Release } from '../../../core/records/authority/release.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import type { NodeRow } from '../../../publisher/fleet/types.ts'
-import { unsupportedNodesWarning } from '../../../publisher/members/reported-version.ts'
+import { hasIndependentOperators } from '../../../core/trust/state/quorum.ts'
+import {
+  isNewEnough,
+  unsupportedNodesWarning
+} from '../../../publisher/members/reported-version.ts'
 import type { OlderNodesCheck } from '../../../publisher/fleet/node-versions.ts'
 import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import {
@@ -46,7 +50,11 @@ import { warnOfSecrets, downloadData } from '../output/pack.ts'
 import { draftAge, extLines, issuedLines, trustChanges, trustEffects, trustLines } from './trust.ts'
 import { recipeData, sourceData } from './source.ts'
 import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
-import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
+import {
+  firstStageOf,
+  firstStageSince,
+  isImmediate
+} from '../../../core/records/authority/pace-extension.ts'
 import { policyTags } from '../../../core/records/authority/statement-body.ts'
 import { entriesOf, isMerged, mergedRevokeTags } from '../../../core/trust/merged-revokes.ts'
 import { networkRules, planRules, trustRules } from '../../../core/evidence/modes.ts'
@@ -198,7 +206,7 @@ async function describeBrokenMembers(
 }
 
 async function describeGroups(
-  { nodes: known = [], countNodes, pool, trustState }: ReviewInput,
+  { nodes: known = [], countNodes, pool, trust, trustState }: ReviewInput,
   { release, artifacts }: ReleaseReview,
   hasMembers: boolean
 ): Promise<GroupReview> {
@@ -209,7 +217,8 @@ async function describeGroups(
   const nodes = hasLimit && countNodes ? await countNodes() : known
   const { reviewGroups } = await import('../../../publisher/review/group-review.ts')
   const fleet = trustState && pool ? { network: trustState.network, nodes, pool } : null
-  return reviewGroups({ release, otaJsons, hasMembers, fleet })
+  const isIndependent = hasIndependentOperators(trust)
+  return reviewGroups({ release, otaJsons, hasMembers, isIndependent, fleet })
 }
 
 async function showRelease(
@@ -248,13 +257,25 @@ async function showRelease(
     data: { ...releaseData(draft, review), ...followerData(followers) },
     lines: [
       ...releaseLines(out, draft, withFleet, publisher.clock.wallMs()),
-      ...oneWayWarnings(input, release).map((text) => `! ${text}`),
+      ...[...oneWayWarnings(input, release), ...firstStageWarnings(input, release)].map(
+        (text) => `! ${text}`
+      ),
       ...(await describeBrokenMembers(input, release))
     ],
     unbuilt: review.artifacts.filter((one) => one.ownBuild === null).map((one) => one.artifact),
     secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
     sentence: `${subject}, for everyone on "${release.channel}"`
   }
+}
+
+function firstStageWarnings({ statuses = [] }: ReviewInput, release: Release): readonly string[] {
+  const older = statuses.filter(
+    ({ report }) => report.channel === release.channel && !isNewEnough(report, firstStageSince)
+  )
+  if (older.length === 0 || firstStageOf(release.policy) === 0) return []
+  return [
+    `Upswell is older than ${firstStageSince} on ${pluralize(older.length, 'node')}; such a node starts as soon as the first stage has passed, as under --plan auto`
+  ]
 }
 
 function followerData({ total, durationMs }: FollowerReview) {

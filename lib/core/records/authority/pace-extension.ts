@@ -1,5 +1,8 @@
 /** The extensions that set a rollout's pace. They are not critical. */
+import { encodeWhole } from '../codec/codec.ts'
 import type { Ext } from '../codec/collections.ts'
+import { ms } from '../codec/primitives.ts'
+import { readPolicyExtension } from './approval-extensions.ts'
 import type { Policy } from './policy.ts'
 import { policyTags } from './statement-body.ts'
 
@@ -90,11 +93,37 @@ export function withCheckedRollback(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.checkedRollback)
 }
 
+/** Older nodes ignore the least time of a first stage. */
+export const firstStageSince = '0.34.0'
+
+/** The least time for which the first stage is observed, whatever its results. 0 if there is none. */
+export function firstStageOf({ ext }: Pick<Policy, 'ext'>): number {
+  const value = readPolicyExtension(ext, policyTags.firstStage, ms)
+  return typeof value === 'number' ? value : 0
+}
+
+export function withFirstStage(ext: readonly Ext[], leastMs: number): readonly Ext[] {
+  return withTag(ext, policyTags.firstStage, encodeWhole(ms, leastMs, 'firstStage'))
+}
+
+/** Whether the channel has members that come and go, which the census forgets within hours. */
+export function hasTesters({ ext }: Pick<Policy, 'ext'>): boolean {
+  return hasTag(ext, policyTags.testers)
+}
+
+export function withTesters(ext: readonly Ext[]): readonly Ext[] {
+  return withTag(ext, policyTags.testers)
+}
+
 function hasTag(ext: readonly Ext[], tag: number): boolean {
   return ext.some((item) => item.tag === tag)
 }
 
-function withTag(ext: readonly Ext[], tag: number, bytes = new Uint8Array(0)): readonly Ext[] {
+function withTag(
+  ext: readonly Ext[],
+  tag: number,
+  bytes: Ext['bytes'] = new Uint8Array(0)
+): readonly Ext[] {
   const others = ext.filter((item) => item.tag !== tag)
   return [...others, { tag, bytes }].toSorted((a, b) => a.tag - b.tag)
 }

@@ -86,7 +86,9 @@ export const policyTags = {
   acceptedFindings: 140,
   workChecks: 141,
   followerSpread: 144,
-  checkedRollback: 147
+  checkedRollback: 147,
+  firstStage: 148,
+  testers: 149
 } as const
 
 /** The policy extensions that this version does not support. */

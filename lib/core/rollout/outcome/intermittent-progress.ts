@@ -13,6 +13,7 @@ import type { ReleaseFacts } from '../state/release-facts.ts'
 import { networkRules } from '../../evidence/modes.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
+import { firstStageEndMs } from '../state/first-stage.ts'
 import { countResults, failedAttempts, quotaOf } from '../../grounds/tally.ts'
 
 interface Knowledge {
@@ -68,6 +69,9 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
     rules.isImmediate ||
     passes.some((node) => !wasBroken(facts.rollout, node)) ||
     nowMs >= startMs + overdueBakes * (stages[0]?.bakeMs ?? 0)
+  // A later report has replaced the first pass of an installation that has lasted this long.
+  const hasLasted = passes.some(({ result }) => result.age >= reportSeq.success)
+  const observedMs = hasLasted ? -Infinity : firstStageEndMs(input.trustState, facts, passes)
   let dueMs = startMs
   for (const [index, stage] of stages.entries()) {
     const next = stages[index + 1]
@@ -83,7 +87,8 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
     // Anyone can forge a pass in an open network, so there only the clock ends a bake.
     const briefMs = startMs + stage.step * briefBakeMs
     const isFull = networkRules(pool).trustsReports && passed >= places && bad.length === 0
-    const isBaked = rules.isImmediate || nowMs >= dueMs || (isFull && nowMs >= briefMs)
+    const isDue = nowMs >= Math.max(observedMs, isFull ? Math.min(briefMs, dueMs) : dueMs)
+    const isBaked = rules.isImmediate || isDue
     const isApproved = next?.approve !== 1 && !facts.paused
     const isProven = isTried && isClean && passed >= quota && isBaked && isApproved
     if (isProven && next !== undefined) continue
@@ -91,7 +96,7 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
     const waiting = isTried && passed >= quota && isClean ? 'baking' : 'filling'
     const running = isHeld ? 'hold' : isProven ? 'completed' : waiting
     const phase = mustHalt(input, facts, tally.failing, results) ? 'halted' : running
-    const changesMs = [briefMs, dueMs, overdueMs]
+    const changesMs = [briefMs, dueMs, overdueMs, observedMs]
     return { phase, stage, openedMs, canaries, passed, quota, doubts, changesMs }
   }
   throw new Error(`release ${facts.hex} has no stage`)

@@ -1,6 +1,6 @@
 /** Estimates how long a plan takes if nothing holds it. */
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
-import { hasVerify, workChecksOf } from '../../records/authority/pace-extension.ts'
+import { firstStageOf, hasVerify, workChecksOf } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { analysisSettings, isMeasuredAt, nextResult } from './analysis-settings.ts'
 import { smallSteps } from './small-steps.ts'
@@ -49,7 +49,10 @@ export function stepDurationsMs(policy: Policy, fleet: Fleet): readonly number[]
     const totalMs = 2 * laterMs + (rules.isHotfix ? firstMs : 0)
     return plan.stages.map((_, i, { length }) => (i === length - 1 ? totalMs : 0))
   }
-  return rules.hasStages ? stageDurationsMs(policy, fleet) : queueDurationsMs(policy, fleet)
+  const leastMs = firstStageOf(policy)
+  return rules.hasStages
+    ? stageDurationsMs(policy, fleet).map((ms, i) => (i === 0 ? Math.max(ms, leastMs) : ms))
+    : queueDurationsMs(policy, fleet).map((ms, i) => (i === 0 ? ms + leastMs : ms))
 }
 
 /** The number of nodes in each step of a small plan. */

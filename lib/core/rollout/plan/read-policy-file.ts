@@ -69,6 +69,8 @@ export interface PolicyFile {
   readonly floor: string | null
   /** It sets `gate.openHold`, which then also applies to failures. */
   readonly limitsHold?: boolean
+  /** It names no preset and sets no timing, so the network's default pace applies. */
+  readonly hasDefaultPace?: boolean
 }
 
 /**
@@ -144,7 +146,9 @@ export function readPolicyFile(
   file.end()
   checkPolicy(complete, head.kind ?? 'code')
   const limitsHold = gateFile.take('openHold') !== undefined
-  return { policy: complete, ...head, ...(limitsHold && { limitsHold }) }
+  const hasDefaultPace =
+    !hasTiming(file) && (file.take('plan') ?? gateFile.take('checkpoints')) === undefined
+  return { policy: complete, ...head, ...(limitsHold && { limitsHold }), hasDefaultPace }
 }
 
 function readPreset(file: Section, gate: Section, census: PlanCensus): Preset | 'custom' {
@@ -157,8 +161,11 @@ function readPreset(file: Section, gate: Section, census: PlanCensus): Preset | 
 
 /** A file that sets its own timing is followed as written, unless it names plan `auto`. */
 function defaultPreset(file: Section, { nodes, isIntermittent }: PlanCensus): Preset {
-  const hasTiming = ['stages', 'bake', 'jitter', 'rate'].some((key) => file.take(key) !== undefined)
-  return hasTiming && isIntermittent !== true ? presetFor(nodes) : 'auto'
+  return hasTiming(file) && isIntermittent !== true ? presetFor(nodes) : 'auto'
+}
+
+function hasTiming(file: Section): boolean {
+  return ['stages', 'bake', 'jitter', 'rate'].some((key) => file.take(key) !== undefined)
 }
 
 /** Whether the file has settings that only the statistical gate implements. */

@@ -2,6 +2,7 @@
 import type { Precedent } from '../analysis/analysis.ts'
 import { hasAbstained, hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
+import { firstStageMs } from '../state/first-stage.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
@@ -14,16 +15,16 @@ import { countResults } from '../../grounds/tally.ts'
 /** What the fleet has reported about a release. In an open network a success may be forged. */
 export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
   const healthy = healthyCanaries(pool, hex)
-  const isFirstStage =
+  const isUnmeasured =
     healthy === null
       ? pool.aggregate(hex).measured === 0
       : !healthy.some(({ result }) => result.finding === 'measured')
-  if (!isFirstStage || !networkRules(pool).trustsReports)
-    return { isFirstStage, isFirstNode: isFirstStage }
+  if (!isUnmeasured || !networkRules(pool).trustsReports)
+    return { isFirstStage: isUnmeasured, isFirstNode: isUnmeasured }
   const isPassed = (healthy ?? pool.reporters(hex)).some(
     (node) => hasSucceeded(node) && !hasAbstained(node)
   )
-  return { isFirstStage, isFirstNode: !isPassed }
+  return { isFirstStage: true, isFirstNode: !isPassed }
 }
 
 /**
@@ -89,12 +90,21 @@ function isStageReported(context: RolloutContext, run: Run): boolean {
   return earlierSuccesses > 0 && counts.pending <= Math.floor(counts.canaries / 10)
 }
 
+/** Whether no earlier stage has had a canary. Tiers may leave stage 1 empty. */
+export function isFirstStage({ input, facts }: RolloutContext, { stage }: Run): boolean {
+  const { stages } = input.pool.aggregate(facts.hex)
+  return stages.slice(0, stage).every((counts) => counts.canaries === 0)
+}
+
 /** Whether a paced plan may end the stage's bake: all turns have passed, and it has its results. */
 export function mayEndBakeEarly(context: RolloutContext, run: Run): boolean {
   const { policy } = context.facts.rollout
   // After a brake or pause the stage bakes in full, so that people can act.
   if (!rulesOf(context).widensOnPasses || (run.lapsedMs ?? null) !== null) return false
   if (!isStageMeasured(context, run) && !isStageReported(context, run)) return false
+  const leastMs = isFirstStage(context, run) ? firstStageMs(context.facts) : 0
+  if (leastMs > 0 && !context.wakeup.reached((run.staged.bakeMs ?? Infinity) + leastMs))
+    return false
   const turnsMs = ((stageAt(context, run.stage)?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
   return context.wakeup.reached(run.startMs + turnsMs + policy.gate.settleMs)
 }

@@ -30,6 +30,7 @@ import { networkRules } from '../../evidence/modes.ts'
 import { MINUTE } from '../../base/units.ts'
 import { responsibilitiesOf } from './responsibility.ts'
 import { isWaived } from '../state/accepted-failures.ts'
+import { firstStageEndMs } from '../state/first-stage.ts'
 import { placesLeft } from '../../grounds/tally.ts'
 
 /**
@@ -56,6 +57,8 @@ export interface SmallPlanProgress extends Readonly<Record<ReporterState, readon
   /** How many nodes the successes so far allow at a time. */
   readonly stepSize: number
   readonly members: number
+  /** For how much longer the first success is observed. No node starts meanwhile. */
+  readonly firstStageLeftMs: number
 }
 
 export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanProgress {
@@ -88,7 +91,10 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
   const exempt = waiting.findIndex((member) => !broken.has(member))
   const room =
     exempt < 0 ? Infinity : Math.max(exempt, placesLeft({ members: exposed, stageSize: stepSize }))
-  return { ...lists, ...queue, stepSize, free: Math.min(free, limit, room) }
+  const endMs = firstStageEndMs(input.trustState, facts, lists.good)
+  if (!context.wakeup.reached(endMs))
+    return { ...lists, ...queue, stepSize, free: 0, firstStageLeftMs: endMs - input.nowMs }
+  return { ...lists, ...queue, stepSize, free: Math.min(free, limit, room), firstStageLeftMs: 0 }
 }
 
 /**

@@ -1,6 +1,9 @@
 /** Determines which nodes a rollout waits for, and whether a newer release should wait with it. */
 import { type Reporter } from '../../evidence/reports/reporter.ts'
-import { networkRules } from '../../evidence/modes.ts'
+import { networkRules, rulesOf } from '../../evidence/modes.ts'
+import { isPrivate } from '../../records/authority/privacy.ts'
+import { awaitsTester } from '../progress/may-have-members.ts'
+import { firstStageMs } from '../state/first-stage.ts'
 import { equal } from '../../base/bytes.ts'
 import { HOUR } from '../../base/units.ts'
 import { requiresData } from '../progress/own-analysis.ts'
@@ -226,7 +229,8 @@ export function findAwaited(context: RolloutContext, run: Run): Wait | null {
   }
 
   const { rules } = facts.rollout
-  if (rules.isIntermittent) return isActive(run) ? intermittentWait(context) : null
+  if (rules.isIntermittent)
+    return isActive(run) ? (testerWait(context, run) ?? intermittentWait(context)) : null
   if (run.staged.awaitsBroken === true && isActive(run)) return { kind: 'broken-member' }
   if (rules.hasStages && (isActive(run) || run.phase === 'stalled')) {
     const isFilling =
@@ -239,6 +243,8 @@ export function findAwaited(context: RolloutContext, run: Run): Wait | null {
   if (!isActive(run)) return null
   const progress = smallPlanProgress(context, run)
   const { retrying, inFlight, required, waiting, silent, withdrawn, free } = progress
+  if (progress.firstStageLeftMs > 0)
+    return { kind: 'first-stage', forMs: firstStageMs(facts), leftMs: progress.firstStageLeftMs }
   const next = required.length > 0 && run.phase !== 'hold' ? waiting.slice(0, free) : []
   return (
     nodesTo('retry', retrying) ??
@@ -246,6 +252,14 @@ export function findAwaited(context: RolloutContext, run: Run): Wait | null {
     nodesTo('upgrade', next) ??
     nodesTo('report', [...silent, ...finalReportsAwaited(context, progress)]) ??
     nodesTo('recover', withdrawn) ??
-    nodesTo('upgrade', waiting)
+    nodesTo('upgrade', waiting) ??
+    testerWait(context, run)
   )
+}
+
+/** The signers of a hotfix expect it to reach everyone at once. */
+function testerWait(context: RolloutContext, run: Run): Wait | null {
+  const { isHotfix, knowsMembers } = rulesOf(context)
+  const hasFollowers = knowsMembers && !isPrivate(context.facts.known.body)
+  return isHotfix && hasFollowers && awaitsTester(context, run) ? { kind: 'tester' } : null
 }

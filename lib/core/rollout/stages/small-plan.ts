@@ -220,6 +220,7 @@ function hasEnded(context: RolloutContext, run: Run, progress: SmallPlanProgress
   const { good, inFlight, retrying, required, silent } = progress
   const started = good.length + inFlight.length + retrying.length
   if (good.length < Math.max(1, quotaOf(facts.rollout.rules, started))) return false
+  if (progress.firstStageLeftMs > 0) return false
   // Nobody can revoke a node of an open network, so a few that never take their turns are left behind.
   const mayLeaveBehind = !rulesOf(context).knowsMembers && required.length <= good.length
   if (!required.every(({ hex }) => mayLeaveBehind && hasMissedTurn(context, run, hex))) return false

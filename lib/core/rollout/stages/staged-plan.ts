@@ -23,7 +23,7 @@ import {
   stageCounts
 } from '../progress/presence.ts'
 import { membersAtLimit } from '../progress/exposure.ts'
-import { mayEndBakeEarly } from '../progress/pace.ts'
+import { isFirstStage, mayEndBakeEarly } from '../progress/pace.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
 import { hasBrokenCanaries } from '../state/broken-reporters.ts'
 import { waitForBrokenCanary, withHealthyCanary } from './broken-first.ts'
@@ -301,11 +301,9 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   return mayStall ? { ...onHold, phase: 'stalled' } : onHold
 }
 
-/** The first non-empty stage bakes at least as long as stage 1, which tiers may leave empty. */
-function effectiveBakeMs({ input, facts }: RolloutContext, { stage }: Run, bakeMs: number): number {
-  const { stages } = input.pool.aggregate(facts.hex)
-  const isFirst = stages.slice(0, stage).every((counts) => counts.canaries === 0)
-  return isFirst ? Math.max(bakeMs, facts.rollout.stagePlan.list[0]?.bakeMs ?? 0) : bakeMs
+/** The first non-empty stage bakes at least as long as stage 1. */
+function effectiveBakeMs(context: RolloutContext, run: Run, bakeMs: number): number {
+  return isFirstStage(context, run) ? Math.max(bakeMs, stageAt(context, 1)?.bakeMs ?? 0) : bakeMs
 }
 
 /** A node that was offline jumps to the stage reported by the majority of voters. */

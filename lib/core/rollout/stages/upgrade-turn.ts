@@ -9,6 +9,7 @@ import { isSoloTurn } from './solo-canary.ts'
 import {
   checkpointMs,
   stageByWeight,
+  tallyOf,
   type RolloutContext,
   type RolloutPosition,
   isActive,
@@ -22,17 +23,20 @@ import {
 } from './returning-node.ts'
 import { armText } from '../reporting/baseline-restart.ts'
 import { findAwaited } from './blocked-rollout.ts'
-import { mirrorWait } from '../progress/mirror-only.ts'
+import { isAtMirror, mirrorWait } from '../progress/mirror-only.ts'
 import { haveTurnsPassed } from '../progress/presence.ts'
 import { isSmallPlanTurn, smallPlanWaits } from './small-plan.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
+import { channelMembers } from '../state/channel-members.ts'
+import { isOffline } from '../state/liveness.ts'
 import type { Run } from '../state/memory.ts'
 import { hasTried, hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { isImmediateTurn } from './immediate.ts'
 import { intermittentPlace } from './intermittent-plan.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
-import { mayHaveMembers } from '../progress/may-have-members.ts'
+import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
+import { awaitsTester, mayHaveMembers } from '../progress/may-have-members.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
 import { describeWait, describeWaits } from '../state/wait-text.ts'
 
@@ -47,8 +51,30 @@ export interface Place {
 }
 
 export function placeInPlan(context: RolloutContext, run: Run, position: RolloutPosition): Place {
-  return places[context.facts.rollout.rules.turnBy](context, run, position)
+  const place = places[context.facts.rollout.rules.turnBy](context, run, position)
+  if (position.member !== null) return place
+  if (place.awaits === 'place' || place.awaits === 'solo-canary')
+    return goesWithoutMembers(context, run) ? { awaits: null, text: () => everyNodeText } : place
+  if (!followsTesters(context, position) || !awaitsTester(context, run)) return place
+  return { awaits: 'place', text: () => describeWait({ kind: 'tester' }) }
 }
+
+/** A mirror carries no reports, and staying on a release that this one fixes is no safer. */
+function followsTesters({ input, facts }: RolloutContext, position: RolloutPosition): boolean {
+  const { running } = input.node
+  if (isAtMirror(input, null)) return false
+  return populationOf(position.stratum) === 0 && (!running || toHex(running) !== facts.repairs)
+}
+
+/** After `widen --all`, followers wait only for members that are there to go first. */
+function goesWithoutMembers(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  if (run.phase !== 'filling' || !isWidenedToAll(input.trustState, facts.id)) return false
+  if (input.self.member || tallyOf(context).everFailed.length > 0) return false
+  return channelMembers(input, facts.rollout).every((member) => isOffline(context, run, member))
+}
+
+const everyNodeText = 'every node upgrades now'
 
 const places = { stage: stagedTurn, queue: smallTurn, place: intermittentTurn, half: immediateTurn }
 
@@ -231,7 +257,7 @@ function earlyTurn(
 /** Each node reports in its own stage, although the rollout has jumped to the last. */
 function immediateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Place {
   const { stage, u } = position
-  const text = () => (stage === null ? 'upgrades after all other nodes' : 'every node upgrades now')
+  const text = () => (stage === null ? 'upgrades after all other nodes' : everyNodeText)
   if (!isActive(run) || stage === null) return { awaits: 'place', text }
   return { awaits: awaitedInStage(context, run, position, isImmediateTurn(context, run, u)), text }
 }

@@ -1,6 +1,6 @@
 /** Words what a rollout waits for. The commands that help are part of its outlook. */
 import { unreachable } from '../../base/assert.ts'
-import { formatTimeSpan } from '../../base/quantities.ts'
+import { formatDuration, formatTimeSpan } from '../../base/quantities.ts'
 import { listNodes } from './node-names.ts'
 import type { Wait } from './wait.ts'
 
@@ -67,6 +67,8 @@ export function describeWait(wait: Wait, list = listNodes): string {
       return 'only new nodes have reported success'
     case 'healthy-pass':
       return 'only installations that a stopped release had left broken have passed'
+    case 'tester':
+      return 'waiting for a tester: nodes without an invite install it once a member has passed it'
     case 'broken-member':
       return 'waiting for the result of a member that a stopped release has left broken'
     case 'safe-step':
@@ -103,6 +105,8 @@ export function describeWait(wait: Wait, list = listNodes): string {
       return `waiting for ${list(wait.nodes)} to ${actions[wait.action]}`
     case 'widen':
       return `stage ${wait.stage} needs a widen by the signers`
+    case 'first-stage':
+      return `the first node is observed for ${formatDuration(wait.forMs)} before any other starts`
     case 'signers':
       return 'the signers decide whether it goes on'
     case 'mirror': {

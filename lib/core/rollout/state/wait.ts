@@ -47,6 +47,8 @@ type BadResults =
 /** Results that are still missing. */
 type MissingResults =
   | { readonly kind: 'success' | 'established-pass' | 'healthy-pass' | 'broken-member' }
+  /** No member has passed a hotfix, and none is trying it. */
+  | { readonly kind: 'tester' }
   | { readonly kind: 'safe-step' | 'required-shadow' | 'required-measurements' }
   /** `unpassed`: as many members as the stage allows have started the release, and none has passed. */
   | { readonly kind: 'unpassed' | 'silent' | 'overdue'; readonly nodes: NamedNodes }
@@ -73,6 +75,8 @@ export type Wait =
   | MissingResults
   | AwaitedNodes
   | { readonly kind: 'widen'; readonly stage: number }
+  /** The first node has passed, and the plan observes it for `forMs` more. */
+  | { readonly kind: 'first-stage'; readonly forMs: number; readonly leftMs: number }
   /** Failures hold the rollout of an open network. `isRetried`: a second attempt may still end that. */
   | ({ readonly kind: 'signers'; readonly isRetried: boolean } & WaysOut)
   /** The node has only a mirror. It installs the release after `leftMs`, or else after a verdict. */

@@ -1,0 +1,28 @@
+/** The least time for which a plan observes its first stage. */
+import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { firstStageOf } from '../../records/authority/pace-extension.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { dateOf } from './accepted-failures.ts'
+import type { ReleaseFacts } from './release-facts.ts'
+
+/** Any `widen` ends it. */
+export function firstStageMs({ rollout, widenTo }: ReleaseFacts): number {
+  return widenTo > 0 ? 0 : firstStageOf(rollout.policy)
+}
+
+/**
+ * When that time has passed since the first of these canaries passed the release. It goes by the
+ * signed dates, which are the same for a node that has restarted or comes late.
+ */
+export function firstStageEndMs(
+  { network }: TrustState,
+  facts: ReleaseFacts,
+  passed: readonly Reporter[]
+): number {
+  if (firstStageMs(facts) === 0 || passed.length === 0) return -Infinity
+  const passes = passed.flatMap(({ reports }) =>
+    reports.filter(({ result }) => result.kind === 'passed')
+  )
+  const passedMs = Math.min(...passes.map((report) => dateOf(report, network)))
+  return Math.max(passedMs, facts.known.body.head.issuedMs) + firstStageMs(facts)
+}
