@@ -537,3 +537,41 @@ export const variablesRows: Rows<VariablesFacts, 'ignore' | 'test-previous' | 'r
       'The app failed with the new variables, and setting them again is cheap, so the node refuses them.'
   }
 ]
+
+export interface NewDestinationFacts {
+  /** The egress check is required, or the node has no running version to compare with. */
+  readonly isRequired: boolean
+  /** The operator's `policy.strike` lists the destination. */
+  readonly isStruck: boolean
+  /** The value of one of the app's variables names it. */
+  readonly isNamed: boolean
+}
+
+/** What follows when a shadow run tries a destination that is neither declared nor tried by the running version? */
+export const newDestinationRows: Rows<NewDestinationFacts, 'fail' | 'expect' | 'ask'> = [
+  {
+    name: 'destination-must-be-declared',
+    when: { isRequired: true },
+    action: 'fail',
+    explanation: 'Every destination must be declared here, so the release fails.'
+  },
+  {
+    name: 'struck-destination',
+    when: { isRequired: false, isStruck: true },
+    action: 'fail',
+    explanation: 'The operator forbids the destination, so the release fails.'
+  },
+  {
+    name: 'named-destination',
+    when: { isRequired: false, isStruck: false, isNamed: true },
+    action: 'expect',
+    explanation: 'A variable names the destination, so the app is meant to use it.'
+  },
+  {
+    name: 'unexpected-destination',
+    when: {},
+    action: 'ask',
+    explanation:
+      'A good release may use a new service, so the node keeps its version, blocks the rollout and asks.'
+  }
+]

@@ -44,7 +44,8 @@ export type Event =
       readonly tag: 'shadowed'
       readonly op: number
       readonly shadow: Exclude<Verdict, 'fail'>
-      readonly egress: Exclude<Verdict, 'fail'>
+      /** After `fail`, the handover needs a person's approval. */
+      readonly egress: Verdict
       /** Time from start to healthy, if known. */
       readonly readyMs?: number
     }

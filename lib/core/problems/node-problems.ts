@@ -6,6 +6,7 @@ import { isFailedTest } from '../records/status-reason.ts'
 import { checkProblem } from './check-problem.ts'
 import { commandProblem } from './command-problem.ts'
 import { leftConverted } from './conversion-problem.ts'
+import { egressProblem } from './egress-problem.ts'
 import { errorRates, isOnlyOutputWorse } from './error-rates.ts'
 import { asksAbout, blamesTarget, graceMs, type NodeFacts } from './facts.ts'
 import {
@@ -53,7 +54,7 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
   const service = noApp(subject) ?? risenErrors(subject)
   const upgrade =
     diskFault(subject) ?? failedOperatorRollback(subject) ?? regression(subject) ?? failure(subject)
-  const rest = upgrade ?? behind(subject) ?? leftConverted(subject)
+  const rest = upgrade ?? egressProblem(subject) ?? behind(subject) ?? leftConverted(subject)
   const isRunningListed = upgrade?.release === subject.node.release
   // A first install that fails is one problem, unless the disk is the reason.
   const isSame = subject.node.release === null && rest?.kind !== 'disk'

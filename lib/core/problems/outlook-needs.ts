@@ -179,7 +179,9 @@ function finding(facts: OutlookFacts): Need | null {
     kind === 'canary'
       ? (figure?.value ?? 0) * SECOND >= graceMs
       : asking.some(({ key }) => key === node?.key)
-  const problems = problemsWith(facts, 'canary', 'resources').filter((one) => isHeld || isOpen(one))
+  const problems = problemsWith(facts, 'canary', 'resources', 'egress').filter(
+    (one) => isHeld || isOpen(one)
+  )
   const [first] = problems
   if (first === undefined) return null
   const names = namesOf(problems.flatMap(({ kind, node }) => (kind === first.kind && node) || []))
@@ -188,7 +190,8 @@ function finding(facts: OutlookFacts): Need | null {
     const text = `other members have been unavailable since ${names} installed it, and it waits until they are back`
     return { cause: 'members', text, remedies }
   }
-  const text = `it measures worse on ${names}, and only a person can tell whether that is intended`
+  const found = first.kind === 'egress' ? 'tries an unexpected destination' : 'measures worse'
+  const text = `it ${found} on ${names}, and only a person can tell whether that is intended`
   return { cause: 'question', text, remedies }
 }
 

@@ -22,6 +22,7 @@ export const problemKinds = [
   'parts',
   'check',
   'resources',
+  'egress',
   'behind',
   'trust'
 ] as const

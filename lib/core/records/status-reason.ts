@@ -10,6 +10,7 @@
  * - `rolled-back`: the node has left the release after a regression, and will try it again.
  * - `download`: the download has yet to begin.
  * - `follower-turn`: a follower waits for its time.
+ * - `egress`: the shadow run has tried an unexpected destination, and the node asks about that.
  */
 export const reasonKinds = [
   'general',
@@ -18,7 +19,8 @@ export const reasonKinds = [
   'excused',
   'rolled-back',
   'download',
-  'follower-turn'
+  'follower-turn',
+  'egress'
 ] as const
 export type ReasonKind = (typeof reasonKinds)[number]
 
@@ -106,6 +108,7 @@ export function statusReason(code: string, text: string, facts: ReasonFacts = {}
 
 function audienceOf(kind: ReasonKind, code: string): ReasonAudience {
   if (kind === 'host-fault' || kind === 'operator-rollback') return 'operator'
+  if (kind === 'egress') return 'signers'
   if (kind !== 'general') return 'nobody'
   if (operatorCodes.has(code)) return 'operator'
   return signersCodes.has(code) || isErrorCode(code) ? 'signers' : 'nobody'

@@ -103,6 +103,7 @@ export function buildDecisionInput(
       upgrade: ownUpgrade && { ...ownUpgrade, release: fromZ32(ownUpgrade.release) },
       attempted: decodeIds(Object.keys(persisted.attempts)),
       shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
+      unexpectedEgressOf: op?.verdicts?.egress === 'fail' ? toId(op.release) : null,
       restarted,
       sources: current.sources,
       highest: current.highest,

@@ -61,7 +61,7 @@ export function troubleWith({ problems = [], release }: ObservedRollout) {
   const own = problems.filter(
     (problem) =>
       problem.release === release &&
-      !['behind', 'resources', 'outage', 'doubt'].includes(problem.kind)
+      !['behind', 'resources', 'egress', 'outage', 'doubt'].includes(problem.kind)
   )
   return {
     troubled: new Set(own.map(({ node }) => node?.key)).size,

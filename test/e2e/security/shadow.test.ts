@@ -8,7 +8,7 @@ import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
 import { formatDestination } from '../../../lib/host/sandbox/egress/destination.ts'
 import { formatShadowReport } from '../../../lib/host/deploy/shadow/report.ts'
 import { loadSyscalls } from '../../../lib/host/sandbox/egress/monitor.ts'
-import { ShadowFixture, skip } from '../../support/host/shadow-fixture.ts'
+import { inlineOtaJson, serve, ShadowFixture, skip } from '../../support/host/shadow-fixture.ts'
 
 const slow = { skip, timeout: 180_000 }
 const full = { skip: skip || (await loadSyscalls()) === null, timeout: 180_000 }
@@ -25,8 +25,14 @@ test('S71 rejects and lists new, undeclared destinations', full, async (t) => {
   t.alike(same.event, { tag: 'shadowed', op: 2, shadow: 'pass', egress: 'pass' })
   const other = { PHONE_KIND: 'named', PHONE_TARGET: 'collector.other.test' }
   await harness.install('other', { from: 'phoning', local: { env: other } })
-  const found = await harness.shadow('other', { from })
-  t.alike(found.event, { tag: 'failed', op: 3, reason: 'phone-home' })
+  const named = await harness.shadow('other', { from })
+  t.alike(named.event, { tag: 'shadowed', op: 3, shadow: 'pass', egress: 'pass' }, 'a variable')
+  const lookup = "require('net').connect(443, 'tracker.test').on('error', () => {});"
+  await harness.install('new', { from: { 'ota.json': inlineOtaJson(), 'app.js': serve + lookup } })
+  const asked = await harness.shadow('new', { from })
+  t.alike(asked.event, { tag: 'shadowed', op: 4, shadow: 'pass', egress: 'fail' }, 'a question')
+  const found = await harness.shadow('other', { from, egress: 'require' })
+  t.alike(found.event, { tag: 'failed', op: 5, reason: 'phone-home' })
   t.is(reasonCode('phone-home'), 'EGRESS')
   t.alike(found.report?.unexpected.map(formatDestination), [
     'dns collector.other.test',

@@ -15,6 +15,7 @@ import { enrol, reportOutcomes, type EvidenceUpdate } from '../reporting/own-evi
 import { enrolOutOfTurn, withdrawOutOfTurn } from '../reporting/out-of-turn.ts'
 import { findGround } from '../../grounds/switch-rule.ts'
 import { canaryEnrolment, hasStartedHere } from '../progress/own-attempt.ts'
+import { egressQuestion } from '../progress/resource-hold.ts'
 import { oldVersionBlock } from '../progress/own-analysis.ts'
 import { evaluateTurn, groupNeed, noPlace, type Turn } from './turn.ts'
 import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
@@ -322,8 +323,10 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
     (facts.rollout.rules.isIntermittent || turn.awaits === 'claim') &&
     hasPlace(turn) &&
     areConditionsMet(chosen.results(), ['jitter', 'ready'])
+  // Only an enrolled node can block the rollout with its question.
+  const asks = turn.ground !== null && egressQuestion(context) !== null
   const enrolled =
-    chosen.act.tag === 'upgrade' || claimsPlace
+    chosen.act.tag === 'upgrade' || claimsPlace || asks
       ? enrolAsCanary(context, run, position)
       : (withdrawOutOfTurn(context, run, position) ??
         enrolWithoutUpgrade(context, run, position, turn))

@@ -2,6 +2,7 @@
 import { equal } from '../../base/bytes.ts'
 import { exposureWait } from '../progress/exposure.ts'
 import { firstPlaceBlock } from '../progress/first-place.ts'
+import { egressQuestion } from '../progress/resource-hold.ts'
 import { analysisBlock } from '../progress/own-analysis.ts'
 import { runAuthorityChecks } from '../approval/authority-checks.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
@@ -63,6 +64,8 @@ export function evaluateConditions(
     ...fleetConditions(context, query),
     group: groupCondition(context)
   }
+  const question = egressQuestion(context)
+  if (question !== null) return { ...results, place: question }
   // The local analysis can close the gate for this node alone.
   const gate = analysisBlock(context)
   if (gate !== null) return { ...results, gate }

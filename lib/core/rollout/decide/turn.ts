@@ -21,6 +21,7 @@ import {
 import { exposureOf } from '../progress/exposure.ts'
 import { suspectedHarm, undoesOutage } from '../progress/failing-member.ts'
 import { hasClaimedPlace, hasTried, keepsTurn } from '../progress/own-attempt.ts'
+import { egressQuestion } from '../progress/resource-hold.ts'
 import { evidenceToHold } from '../stages/hold-reasons.ts'
 import { mayUpgradeUnderHold } from '../stages/hold-turn.ts'
 import { awaitsDoubt, leavesToOtherCanary } from '../stages/replaced-canary.ts'
@@ -69,6 +70,8 @@ export function findLostGround(input: DecideInput, release: Bytes): string | nul
   // The checks of signatures refuse such a release.
   if (facts === undefined) return null
   const context = { input, facts, wakeup: new NextWakeup(input.nowMs) }
+  const question = egressQuestion(context)
+  if (question !== null) return question.text
   const run = currentRun(context)
   const group = groupNeed(context, run)
   const mustWait = leavesToOtherCanary(context) || (run !== null && awaitsDoubt(context, run))

@@ -1,7 +1,10 @@
 /**
  * Holds a rollout while upgraded nodes report a gross rise in memory, CPU or error output, or that
- * other members of their group have failed.
+ * other members of their group have failed. So does an unexpected destination in a shadow run.
  */
+import { equal } from '../../base/bytes.ts'
+import { includesId } from '../state/input.ts'
+import { result, type CheckOutcome } from '../state/check-outcome.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { tallyOf, type RolloutContext } from './context.ts'
 import { rulesOf } from '../../evidence/modes.ts'
@@ -20,6 +23,23 @@ export function isResourceHoldOverridden(
   if (target === undefined) return false
   const isLast = target.stage === facts.rollout.stagePlan.list.length
   return target.approve !== 1 || stage < target.stage || isLast
+}
+
+/** Keeps this node from starting the release until a `widen` or `apply --now` accepts the destination. */
+export function egressQuestion(context: RolloutContext): CheckOutcome | null {
+  const { input, facts } = context
+  const { unexpectedEgressOf: release } = input.node
+  if (!release || !equal(release, facts.id) || includesId(release, input.self.appliedNow))
+    return null
+  if (
+    isResourceHoldOverridden(context, input.memory.runs[facts.hex]?.enrolments.at(-1)?.stage ?? 0)
+  )
+    return null
+  return result(
+    false,
+    'its shadow run tried a destination that is neither declared nor in a variable',
+    'egress'
+  )
 }
 
 /** The nodes that hold the rollout. One in a hundred is discounted, as failures are. */

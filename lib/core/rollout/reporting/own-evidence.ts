@@ -25,7 +25,7 @@ import type { OwnUpgrade } from '../state/input.ts'
 import { isUnderWay, type OwnEnrolment, type Run, type AnalysisMark } from '../state/memory.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import { idleObservationMs, precedentOf } from '../progress/pace.ts'
-import { isResourceHoldOverridden } from '../progress/resource-hold.ts'
+import { egressQuestion, isResourceHoldOverridden } from '../progress/resource-hold.ts'
 import {
   allowsRetry,
   hasLastingHostFault,
@@ -233,7 +233,8 @@ function canaryOutcome(
   const isCounted = upgrade?.state === 'failed' && toHex(upgrade.release) === facts.hex
   const isStill =
     context.input.node.analysis?.hasStandstill === true && isHolding(context, enrolled)
-  const isBlocking = isStill || blocksForFailure(context, run, enrolled)
+  const isBlocking =
+    isStill || egressQuestion(context) !== null || blocksForFailure(context, run, enrolled)
   const hold = !isCounted && isBlocking ? holdReport(enrolled) : null
   const delay = hold ?? dueDelayReport(context, enrolled)
   if (delay !== null) return recordSuccess(context, enrolled, delay, 0)

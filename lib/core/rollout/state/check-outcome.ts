@@ -2,10 +2,10 @@ import type { Code } from '../../base/error-codes.ts'
 import type { QuarantineReason } from '../../records/journal-line.ts'
 
 /**
- * Why a check has failed, where its id leaves that open. Three kinds are those of a node's reason.
+ * Why a check has failed, where its id leaves that open. Four kinds are those of a node's reason.
  * `schema`: the release does not accept the node's data. `range`: the plan's `from` excludes the node.
  */
-export type CheckKind = 'download' | 'follower-turn' | 'rolled-back' | 'schema' | 'range'
+export type CheckKind = 'download' | 'follower-turn' | 'rolled-back' | 'egress' | 'schema' | 'range'
 
 /** The result of one check. A failed check carries an error code. */
 export interface CheckOutcome {

@@ -139,6 +139,8 @@ export interface NodeFacts {
   readonly retriesRequested?: readonly Bytes[]
   /** The result of the last finished shadow, if any. */
   readonly shadowed?: ShadowRunResult | null
+  /** The staged release, if its shadow run has tried an unexpected destination. */
+  readonly unexpectedEgressOf?: Bytes | null
   /** The last baseline restart, if any. */
   readonly restarted?: BaselineRestart | null
   /** Health of the running version. Null during a handover, whose result applies. */

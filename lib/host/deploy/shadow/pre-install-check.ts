@@ -189,7 +189,7 @@ export class PreInstallCheck {
     const report: ShadowReport = { ...header, ...verdict, phoneHome, ...facts, state }
     if (written.length > 0) log('shadow-write', { op, release, paths: written.join(' ') })
     log('shadowed', { op, release, shadow, phoneHome, inconclusive, why: why.join('; ') })
-    if (verdict.reason !== null) {
+    if (verdict.reason !== null || phoneHome === 'fail') {
       failures?.record({ ...end, release, source: 'shadow', message: why.join('; ') })
     }
     await saveShadowReport(disk, home.path, report)
@@ -203,7 +203,7 @@ function resultEvent(
   readyMs: number | null
 ): Event {
   if (reason !== null) return { tag: 'failed', op, reason }
-  const answers = { shadow: passable(shadow), egress: passable(egress) }
+  const answers = { shadow: passable(shadow), egress }
   return { tag: 'shadowed', op, ...answers, ...(readyMs !== null && { readyMs }) }
 }
 

@@ -67,13 +67,17 @@ export class ShadowRunner {
       egress,
       expect: spec.expect,
       struck: ota.network.expect.filter((destination) => !spec.expect.includes(destination)),
+      forbidden: spec.strike ?? [],
+      variables: Object.values(spec.env),
+      isFirstInstall: from === null,
       before: before?.seen?.destinations ?? [],
       readOnly: prepared?.state.tag === 'live',
       lacking: await this.#lacking(ota),
       hidden: (await sandboxOf(spec)?.hiddenDependency?.(app, end)) ?? null
     }
     const verdict = evaluateShadow(end, rules)
-    if (verdict.reason === null || from === null) return { end, verdict, prepared }
+    const isClean = verdict.reason === null && verdict.egress !== 'fail'
+    if (isClean || from === null) return { end, verdict, prepared }
     const windowMs = Math.min(spec.shadow.windowMs, Math.ceil(2 * (clock.steadyMs() - startMs)))
     const baseline = await this.#baseline(from.release, windowMs, !rules.readOnly)
     return { end, verdict: evaluateShadow(end, { ...rules, baseline }), prepared }

@@ -1,6 +1,9 @@
+import { findRow } from '../../../core/blame/blame.ts'
+import { newDestinationRows } from '../../../core/blame/other-rows.ts'
 import type { CheckRequirement } from '../../../core/cutover/state.ts'
 import type { Destination } from '../../sandbox/egress/destination.ts'
 import { destinationMatcher } from '../../sandbox/egress/declared-destinations.ts'
+import { namedMatcher } from '../../sandbox/egress/named-destinations.ts'
 import { evaluateEgress } from '../../sandbox/egress/verdict.ts'
 import type { ObserverReason } from './messages.ts'
 import type { ShadowAnswer } from './report.ts'
@@ -10,6 +13,7 @@ export type ShadowReason = ObserverReason | 'phone-home' | 'shadow-write'
 
 export interface ShadowVerdict {
   readonly shadow: ShadowAnswer
+  /** A `fail` without a `reason` is a question for the signers. */
   readonly egress: ShadowAnswer
   /** The release ran, but the result says nothing about it. */
   readonly inconclusive: boolean
@@ -26,6 +30,11 @@ export interface ShadowRules {
   readonly before: readonly Destination[]
   /** Declared destinations that the operator struck; the baseline does not excuse them. */
   readonly struck?: readonly string[]
+  /** All entries of the operator's `policy.strike`. */
+  readonly forbidden?: readonly string[]
+  /** The values of the app's variables. */
+  readonly variables?: readonly string[]
+  readonly isFirstInstall?: boolean
   /** The release had no writable state. */
   readonly readOnly?: boolean
   /** A file or program of the host that the app missed, because the jail hides it. */
@@ -43,7 +52,10 @@ const needsService = 'the app has a dependency outside the jail, such as its dat
  * traffic, which outranks the app's own failure. An incomplete observation never passes.
  */
 export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVerdict {
-  const network = evaluateNetwork(end, rules)
+  const actionFor = destinationActions(rules)
+  const named = end.seen?.destinations.filter((one) => actionFor(one) === 'expect') ?? []
+  const network = evaluateNetwork(end, { ...rules, before: [...rules.before, ...named] })
+  const isRefused = [null, ...network.unexpected].some((one) => actionFor(one) === 'fail')
   const isWritten = end.written.length > 0
   const hasFailed = isWritten || end.answer === 'fail'
   const inconclusiveReason = hasFailed ? whyInconclusive(end, rules) : null
@@ -60,13 +72,25 @@ export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVe
   ]
   const reasons: readonly (ShadowReason | null)[] = [
     isWritten && inconclusiveReason === null ? 'shadow-write' : null,
-    network.answer === 'fail' ? 'phone-home' : null,
+    network.answer === 'fail' && isRefused ? 'phone-home' : null,
     shadow === 'fail' ? end.reason : null
   ]
   const reason = reasons.find((candidate) => candidate !== null) ?? null
   const inconclusive = shadow === 'unavailable' && (hasFailed || end.readyMs !== null)
   const { answer: egress, unexpected } = network
   return { shadow, egress, inconclusive, reason, why, unexpected }
+}
+
+/** Null stands for a destination that this machine cannot name. */
+function destinationActions(rules: ShadowRules): (destination: Destination | null) => string {
+  const isStruck = destinationMatcher([...(rules.struck ?? []), ...(rules.forbidden ?? [])])
+  const isNamed = namedMatcher(rules.variables ?? [])
+  return (destination) =>
+    findRow(newDestinationRows, {
+      isRequired: rules.egress === 'require' || rules.isFirstInstall === true,
+      isStruck: destination !== null && isStruck(destination),
+      isNamed: destination !== null && isNamed(destination)
+    }).action
 }
 
 /** Why the jail, not the release, may have caused a failure; null if the release is to blame. */

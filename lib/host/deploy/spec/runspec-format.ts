@@ -151,6 +151,8 @@ const stored = json.struct({
   shadowProbe: json.withDefault(json.nullable(strings), null),
   phoneHome: json.withDefault(policy, 'prefer'),
   expect: json.withDefault(strings, []),
+  /** The destinations that the operator forbids. */
+  strike: json.optional(strings),
   /** Whether the release takes parameters. */
   params: json.withDefault(json.boolean, false),
   /** A fixed value from 0 to 100, `app` if self-reported, or a command that prints it. */

@@ -193,6 +193,7 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     shadowProbe: shadow.probe,
     egress: stricter(network.policy, local.phoneHome),
     expect: network.expect.filter((destination) => !local.strike.includes(destination)),
+    ...(local.strike.length > 0 && { strike: local.strike }),
     params: ota.params.size > 0,
     responsibility: responsibilityOf(ota)
   }

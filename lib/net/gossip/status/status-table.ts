@@ -165,7 +165,7 @@ export class StatusTable {
   /** The finding with which a node blocks its rollout, or null. Escape it for display. */
   holdOf(key: Bytes): string | null {
     const { reason, faults } = this.reportOf(key) ?? {}
-    if (reason?.code === analysisCodes.hold) return reason.text
+    if (reason?.code === analysisCodes.hold || reason?.kind === 'egress') return reason.text
     if (faults?.finding?.state === 'standstill') return faults.finding.text
     if (faults?.canary === undefined) return null
     return faults.canary.members.length > 0
