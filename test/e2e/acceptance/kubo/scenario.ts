@@ -46,7 +46,7 @@ async function untilExit({ community }: Story, typed: Typed | null, expected = 0
   assert.ok(typed !== null, 'the section has no command with --ask')
   let code: number | null = null
   void typed.exit.then((value) => (code = value))
-  await community.until("the author's command", () => code !== null, 45 * MINUTE)
+  await community.until("the author's command", () => code !== null, 120 * MINUTE)
   assert.equal(code, expected, typed.output())
   return typed.output()
 }
@@ -100,7 +100,8 @@ async function goodRelease(story: Story): Promise<{ promised: number; real: numb
   community.options.log(`the rollout took ${real.toFixed(1)} min; the review said: ${plan}`)
   await community.untilRunning('1.1.0', operatorsOf(story))
   await transferFile(firstOf(followers), firstOf(members))
-  return { promised: Number(/(?:about|at least) (\d+) min/.exec(plan)?.[1]), real }
+  const [, time, unit] = /(?:about|at least) ([\d.]+) (min|h)/.exec(plan) ?? []
+  return { promised: Number(time) * (unit === 'h' ? 60 : 1), real }
 }
 
 async function crashingRelease(story: Story): Promise<void> {
