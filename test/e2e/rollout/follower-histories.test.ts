@@ -22,6 +22,8 @@ test('a halt after completion stops the followers that have not begun', longTime
   // A follower that saw the rollout stops at the failure. One that only has verdicts stops at the halt.
   const witnesses = new Set(fleet.followers.slice(0, 40))
   for (const follower of witnesses) {
+    // The halt is pending until the follower has synced.
+    follower.heardMs = fleet.nowMs + MINUTE
     const run = { ...follower.memory.runs[toHex(id)]!, isCatchingUp: false }
     follower.memory = { ...follower.memory, runs: { ...follower.memory.runs, [toHex(id)]: run } }
   }
@@ -31,7 +33,7 @@ test('a halt after completion stops the followers that have not begun', longTime
   member.quarantine = [{ release: id, why: 'own', retryAtMs: null }]
   Object.assign(member, { running: fleet.first, previous: null })
   members.wake()
-  members.run(2 * SECOND)
+  members.run(SECOND / 2)
   t.is(members.pool.verdicts(toHex(id)).tag, 'completed', 'the halt has yet to be confirmed')
   fleet.wake()
   const failedMs = fleet.nowMs

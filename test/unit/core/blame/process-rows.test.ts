@@ -2,6 +2,7 @@
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { attemptRows } from '../../../../lib/core/blame/attempt-rows.ts'
+import { egressOutcome } from '../../../support/host/egress-outcome.ts'
 import { processRows } from '../../../../lib/core/blame/process-rows.ts'
 import type { Decision } from '../../../../lib/core/blame/blame.ts'
 import * as otherRows from '../../../../lib/core/blame/other-rows.ts'
@@ -486,7 +487,11 @@ const scenarios: readonly Scenario[] = [
   ['member-harmed', true, () => countsMember(true, MINUTE)],
   ['traffic-in-outage', true, () => ignoresTraffic(member({ sharesOutage: true }))],
   ['traffic-after-boot', true, () => ignoresTraffic(rebooted(completed()))],
-  ['traffic-counts', false, () => ignoresTraffic(completed())]
+  ['traffic-counts', false, () => ignoresTraffic(completed())],
+  ['destination-must-be-declared', 'phone-home', () => egressOutcome({ egress: 'require' })],
+  ['struck-destination', 'phone-home', () => egressOutcome({ forbidden: ['tcp:cache.test:*'] })],
+  ['named-destination', 'pass', () => egressOutcome({ variables: ['cache.test'] })],
+  ['unexpected-destination', 'asks', () => egressOutcome({})]
 ]
 
 test('the node carries out each row of the table', (t) => {

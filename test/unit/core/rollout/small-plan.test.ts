@@ -135,7 +135,9 @@ test('S112 a halt that timed out without synced evidence completes after a sync'
   const release = fleet.release(2, quickPlan(3))
   const allAre = (phase: string) => () =>
     fleet.nodes.every(({ decision }) => decision?.view.phase === phase)
-  fleet.run(MINUTE, allAre('pending-halt'))
+  fleet.run(MINUTE, () =>
+    fleet.nodes.some(({ decision }) => decision?.view.phase === 'pending-halt')
+  )
   options.latencyMs = HOUR
   fleet.run(10 * SECOND)
   t.ok(allAre('stalled')())

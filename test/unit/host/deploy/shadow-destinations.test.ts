@@ -1,21 +1,7 @@
 /** Tests what follows when a shadow run tries a destination that `ota.json` does not declare. */
 import test from 'brittle'
-import { skippedShadow } from '../../../../lib/host/deploy/shadow/jail-run.ts'
-import { evaluateShadow, type ShadowRules } from '../../../../lib/host/deploy/shadow/verdict.ts'
 import type { Destination } from '../../../../lib/host/sandbox/egress/destination.ts'
-
-const cache: readonly Destination[] = [
-  { proto: 'dns', host: 'cache.test', port: 0 },
-  { proto: 'tcp', host: 'cache.test', port: 6379 }
-]
-
-function outcome(rules: Partial<ShadowRules>, destinations = cache): string {
-  const seen = { how: 'full', destinations, more: 0, missed: 0 } as const
-  const end = { ...skippedShadow(''), answer: 'pass', readyMs: 1, seen } as const
-  const usual = { shadow: 'prefer', egress: 'prefer', expect: [], before: [] } as const
-  const { egress, reason } = evaluateShadow(end, { ...usual, ...rules })
-  return reason ?? (egress === 'fail' ? 'asks' : egress)
-}
+import { egressOutcome } from '../../../support/host/egress-outcome.ts'
 
 test('a destination that a variable names is expected', (t) => {
   for (const value of [
@@ -27,7 +13,7 @@ test('a destination that a variable names is expected', (t) => {
     'host=cache.test port=6379',
     '{"hosts":["cache.test:6379"]}'
   ])
-    t.is(outcome({ variables: ['production', value] }), 'pass', value)
+    t.is(egressOutcome({ variables: ['production', value] }), 'pass', value)
   const others: readonly (readonly [string, Destination])[] = [
     ['redis://[2001:db8::1]:6379', { proto: 'tcp', host: '2001:db8::1', port: 6379 }],
     ['192.0.2.7:8125', { proto: 'udp', host: '192.0.2.7', port: 8125 }],
@@ -36,7 +22,7 @@ test('a destination that a variable names is expected', (t) => {
     ['postgres:///shop?host=/run/pg', { proto: 'unix', host: '/run/pg/.s.PGSQL.5432', port: 0 }]
   ]
   for (const [value, destination] of others)
-    t.is(outcome({ variables: [value] }, [destination]), 'pass', value)
+    t.is(egressOutcome({ variables: [value] }, [destination]), 'pass', value)
 })
 
 test('any other destination is a question', (t) => {
@@ -47,13 +33,13 @@ test('any other destination is a question', (t) => {
     'my-cache.test',
     'https://cache.test@a.test'
   ])
-    t.is(outcome({ variables: [value] }), 'asks', value)
+    t.is(egressOutcome({ variables: [value] }), 'asks', value)
 })
 
 test('a required check, a first install and a struck destination fail, whatever the variables say', (t) => {
   for (const variables of [[], ['redis://cache.test']]) {
-    t.is(outcome({ variables, egress: 'require' }), 'phone-home')
-    t.is(outcome({ variables, isFirstInstall: true }), 'phone-home')
-    t.is(outcome({ variables, forbidden: ['tcp:cache.test:6379'] }), 'phone-home')
+    t.is(egressOutcome({ variables, egress: 'require' }), 'phone-home')
+    t.is(egressOutcome({ variables, isFirstInstall: true }), 'phone-home')
+    t.is(egressOutcome({ variables, forbidden: ['tcp:cache.test:6379'] }), 'phone-home')
   }
 })
