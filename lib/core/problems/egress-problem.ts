@@ -16,6 +16,6 @@ export function egressProblem(subject: Subject): Omit<Problem, 'channel' | 'node
     release,
     text: `has not started ${labelOf(channel, release)}: ${reason.text}`,
     figure: null,
-    remedies: [{ ...showFailure(subject), purpose: 'to see the destination' }, ...accept]
+    remedies: [showFailure(subject, 'to see the destination'), ...accept]
   }
 }

@@ -27,9 +27,8 @@ export function onNode({ node, isLocal }: Subject, purpose: string, action: Acti
   return remedy(isLocal ? purpose : `${purpose}, on the server`, action)
 }
 
-export function showFailure(subject: Subject): Remedy {
+export function showFailure(subject: Subject, purpose = 'to see the failure'): Remedy {
   const { node, isLocal } = subject
-  const purpose = 'to see the failure'
   if (node.withholdsFailures === true) return onNode(subject, purpose, { kind: 'node-why' })
   return remedy(purpose, isLocal ? { kind: 'node-why' } : { kind: 'why', node: shortId(node.key) })
 }
