@@ -56,7 +56,7 @@ export function buildDecisionInput(
 ): DecideInput {
   const { state, persisted, trustState, memory, overrides } = current
   const { op, pointer } = state
-  const { ownUpgrade, shadowed, restarted } = persisted
+  const { ownUpgrade, restarted } = persisted
   // A suspended node is not serving, so it takes the next release as a first install.
   const isSuspended = pointer !== null && state.suspended.includes(pointer.release)
   const { selfStartedMs = null } = options
@@ -96,14 +96,12 @@ export function buildDecisionInput(
       ...current.data,
       ...quarantineFacts(state, time.nowMs),
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
-      needsShadow: op !== null && canShadowEarly(op) && !(op.release in persisted.attempts),
+      ...shadowFacts(op, persisted),
       busy: isBusy(state) ? toId(op?.release) : null,
       busyWith: op?.state === 'back' ? 'rollback' : op?.turn === 'shadow' ? 'shadow' : undefined,
       bootedMs: (state.isRebooted ? state.recoveredMs : null) ?? undefined,
       upgrade: ownUpgrade && { ...ownUpgrade, release: fromZ32(ownUpgrade.release) },
       attempted: decodeIds(Object.keys(persisted.attempts)),
-      shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
-      unexpectedEgressOf: op?.verdicts?.egress === 'fail' ? toId(op.release) : null,
       restarted,
       sources: current.sources,
       highest: current.highest,
@@ -117,6 +115,17 @@ export function buildDecisionInput(
       }
     },
     network: networkFacts(services.gossip, current, time)
+  }
+}
+
+function shadowFacts(
+  op: CutoverState['op'],
+  { attempts, shadowed }: PersistedState
+): Pick<NodeFacts, 'needsShadow' | 'shadowed' | 'unexpectedEgressOf'> {
+  return {
+    needsShadow: op !== null && canShadowEarly(op) && !(op.release in attempts),
+    shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
+    unexpectedEgressOf: op?.verdicts?.egress === 'fail' ? toId(op.release) : null
   }
 }
 

@@ -145,10 +145,18 @@ export function readPolicyFile(
   readReserved(file)
   file.end()
   checkPolicy(complete, head.kind ?? 'code')
-  const limitsHold = gateFile.take('openHold') !== undefined
+  return { policy: complete, ...head, ...ownChoices(file, gateFile) }
+}
+
+/** Which of the fields that a release may still adjust were left to their defaults. */
+function ownChoices(
+  file: Section,
+  gate: Section
+): Pick<PolicyFile, 'limitsHold' | 'hasDefaultPace'> {
+  const limitsHold = gate.take('openHold') !== undefined
   const hasDefaultPace =
-    !hasTiming(file) && (file.take('plan') ?? gateFile.take('checkpoints')) === undefined
-  return { policy: complete, ...head, ...(limitsHold && { limitsHold }), hasDefaultPace }
+    !hasTiming(file) && (file.take('plan') ?? gate.take('checkpoints')) === undefined
+  return { ...(limitsHold && { limitsHold }), hasDefaultPace }
 }
 
 function readPreset(file: Section, gate: Section, census: PlanCensus): Preset | 'custom' {

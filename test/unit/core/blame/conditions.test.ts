@@ -196,6 +196,7 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ hasHostFault: false }, 'single-exit'],
     [{ hasUsedStarts: false }, 'single-exit']
   ],
+  'named-destination': [[{ isNamed: false }, 'unexpected-destination']],
   'start-of-outage-fix': [[{ isOutageFix: false }, 'counted-start']],
   'starts-used-up': [[{ hasUsedStarts: false }, 'counted-start']],
   'variables-of-first-install': [[{ isFirstInstall: false }, 'variables-failed']]

@@ -14,7 +14,11 @@ import { makeTrust, type TrustSpec } from '../../../support/core/statements.ts'
 
 const planOf = (
   nodes: number,
-  { file = {}, trust = {} as TrustSpec, isIntermittent = false } = {}
+  {
+    file = {},
+    trust = {},
+    isIntermittent = false
+  }: { file?: object; trust?: TrustSpec; isIntermittent?: boolean } = {}
 ) => withDefaultPace(makeTrust(trust), readPolicyFile(file, { nodes, isIntermittent })).policy
 
 const fleetOf = (options: SimulatedFleetOptions, isIntermittent = false): MeasuringFleet =>
