@@ -20,7 +20,7 @@ export interface PhaseSnapshot extends FleetCounts {
   readonly controls: number
   readonly treatedFailed: number
   readonly controlsFailed: number
-  /** The e-value for "worse than tolerated": 10 holds the rollout and 100 halts it. */
+  /** The e-value for "worse than tolerated": 10 blocks the rollout and 100 halts it. */
   readonly e: number
   readonly waits: readonly Wait[]
 }

@@ -50,9 +50,7 @@ const draftFlags = {
   channel: option('C', 'the channel; default stable'),
   plan: option(
     'P',
-    `auto, fast (for trials and staging), urgent, small, short, standard, intermittent, or a policy
-    file (JSON or TOML). The default is auto, with an hour for the first stage in a public or open
-    network that needs several signatures`
+    'auto (default), fast (for trials and staging), urgent, small, short, standard, intermittent, or a policy file (JSON or TOML)'
   ),
   label: option('VERSION', 'the name of the release; default the version in ota.json'),
   notes: option('FILE', 'release notes, at most 1 KiB'),
@@ -130,6 +128,9 @@ command already serves this home's files, "release" exits when the rollout ends.
 
 If others must sign too, add --ask: the command then waits until they have run "sign". Without
 --ask, it writes a request and exits with 10. Continue with "release REQ SIG..." once you have their signatures.
+
+In a public or open network that needs several signatures, the first stage is observed for an hour,
+unless you name a plan such as --plan auto.
 
 Repeating the command is safe, and does not publish the release twice. If another publisher has
 used the same release number, repeat the command or run "release ID" to publish the files under

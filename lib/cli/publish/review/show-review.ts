@@ -298,7 +298,7 @@ async function showTrust(
 ): Promise<RenderedReview> {
   // Imported on demand: most reviews are of releases.
   const { diffRoleMembers } = await import('../../../publisher/drafts/trust-rotation.ts')
-  const memberDiff = before === null ? {} : diffRoleMembers(before, next)
+  const memberDiff = before && diffRoleMembers(before, next)
   const { version, epoch, expiresMs } = next
   const changes =
     before === null
@@ -362,7 +362,7 @@ const EFFECTS: Readonly<Record<Control['action'], string>> = {
 const widenAllEffect =
   'every node upgrades now, half at a time, without stages or a shadow run; a halt still stops it'
 
-function controlData(control: Control): Readonly<Record<string, OutputValue>> {
+function controlData(control: Control) {
   const { action, release, reason, resume, stage, lifts, exclude, head } = control
   const retires = retirementOf(control)?.channel
   const data = { action, release, reason, resume, stage, lifts, exclude, trust: head.trustId }

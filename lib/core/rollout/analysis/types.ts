@@ -78,7 +78,7 @@ export interface AnalysisView {
   readonly signal: string | null
   /** The route on which it regressed, if only one is known to be affected. */
   readonly route?: string | null
-  /** The rise in memory, CPU time or error output that holds the rollout, or null. */
+  /** The rise in memory, CPU time or error output that blocks the rollout, or null. */
   readonly hold?: string | null
   /** Whether the node still looks for a late regression after `passed` or `not-measured`. */
   readonly watching?: boolean
