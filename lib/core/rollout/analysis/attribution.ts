@@ -147,7 +147,9 @@ export function attributeWithoutRollback(
   context: AnalysisContext
 ): Analysis {
   const hasEnded = recovery === 'recovered'
-  const duration = before.elapsedMs < settings.periodMs ? 'present' : 'lasting'
+  // The time of a question does not count, since the node may yet roll back.
+  const isLasting = before.elapsedMs >= settings.periodMs && before.question === null
+  const duration = isLasting ? 'lasting' : 'present'
   const { name, action, fault } = blameFor(
     blameSignalOf(before),
     context.failsOnOldNodes && !hasEnded

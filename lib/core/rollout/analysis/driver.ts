@@ -43,7 +43,7 @@ import {
   type PeerAnswers
 } from './declared/observe.ts'
 import { beginOutputChecks, outputSignal, restarted } from './error-output.ts'
-import { failsOldRoutes } from './failure-scopes.ts'
+import { isOnNewRoutes, withoutPaths } from './failure-scopes.ts'
 import { isIgnored, type AnalysisContext } from './finding.ts'
 import { beginGrossCheck, followStreaks, hasFreshFailures } from './gross-failure.ts'
 import { answerGrossFailure } from './gross-response.ts'
@@ -319,8 +319,8 @@ function runChecks(attempt: Attempt, window: JudgedWindow, settings: AnalysisSet
   // A stalled daemon must not use up the period in a few windows.
   const maxMs = isDraining(attempt.analysis, old.requests - sample.requests) ? 0 : 1.5 * intervalMs
   const durationMs = Math.min(window.durationMs, maxMs)
-  const requests = { old, new: sample, durationMs }
   const { analysis: before } = attempt
+  const requests = { old, new: withoutPaths(sample, before.gross?.oldBugs ?? []), durationMs }
   if (before.state !== 'measuring' && !hasPassed(before))
     return compare(attempt, window, requests, settings)
   const aged = followStreaks({ ...before, ageMs: before.ageMs + durationMs }, requests, settings)
@@ -465,9 +465,9 @@ function isDraining(analysis: Analysis, oldSurplus: number): boolean {
 }
 
 function regressionOf(analysis: Analysis): EarlierRegression | null {
-  const { signal, route, ageMs, gross, canary, baseline, control } = analysis
+  const { signal, route, ageMs, gross, baseline, control } = analysis
   if (signal === null) return null
-  const wasOnOldRoutes = failsOldRoutes(canary, [baseline, control])
+  const wasOnOldRoutes = !isOnNewRoutes(analysis, [baseline, control])
   return { signal, route, ageMs, onsetMs: gross?.found?.onsetMs ?? null, wasOnOldRoutes }
 }
 

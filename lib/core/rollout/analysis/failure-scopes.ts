@@ -63,10 +63,46 @@ export function hasSucceededOn({ routes }: Sample, route: string): boolean {
   return (routes.get(route)?.successes ?? 0) > 0
 }
 
-/** Whether most of a version's server errors were on routes that one of the `old` samples has served. */
-export function failsOldRoutes(sample: Sample, old: readonly Sample[]): boolean {
-  const failed = [...sample.routes]
-    .filter(([name]) => old.some((one) => hasSucceededOn(one, name)))
-    .reduce((sum, [, { failures }]) => sum + failures, 0)
-  return sample.routes.size === 0 || 2 * failed >= sample.errors
+/** Whether the errors of a finding are mostly on routes that none of the `old` samples has served or failed. */
+export function isOnNewRoutes(
+  { route, canary }: { readonly route: string | null; readonly canary: Sample },
+  old: readonly Sample[]
+): boolean {
+  const isNew = (name: string): boolean =>
+    isUserRoute(name) &&
+    old.every((one) => !hasSucceededOn(one, name) && !one.routes.get(name)?.failures)
+  const failuresOn = (selects: (name: string) => boolean): number =>
+    [...canary.routes].reduce((sum, [name, one]) => sum + (selects(name) ? one.failures : 0), 0)
+  if (route !== null) return isNew(route)
+  return failuresOn(isNew) > failuresOn((name) => old.some((one) => hasSucceededOn(one, name)))
+}
+
+export function failingPathsOf({ routes }: Sample): readonly string[] {
+  return Object.keys(routes.get(unmatchedRoute)?.paths ?? {})
+}
+
+/** Leaves out the requests for these paths that have never worked. */
+export function withoutPaths(sample: Sample, names: readonly string[]): Sample {
+  const unmatched = sample.routes.get(unmatchedRoute)
+  const all = Object.entries(unmatched?.paths ?? {})
+  const left = all.filter(([name]) => names.includes(name))
+  if (unmatched === undefined || left.length === 0) return sample
+  const count = (key: 'failures' | 'refusals'): number =>
+    Math.min(
+      unmatched[key],
+      left.reduce((sum, [, counts]) => sum + counts[key], 0)
+    )
+  const [failures, refusals] = [count('failures'), count('refusals')]
+  const rest = {
+    ...unmatched,
+    failures: unmatched.failures - failures,
+    refusals: unmatched.refusals - refusals,
+    paths: Object.fromEntries(all.filter((one) => !left.includes(one)))
+  }
+  return {
+    ...sample,
+    requests: sample.requests - failures - refusals,
+    errors: sample.errors - failures,
+    routes: new Map(sample.routes).set(unmatchedRoute, rest)
+  }
 }

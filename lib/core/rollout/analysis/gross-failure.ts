@@ -18,8 +18,10 @@ import {
   errorsByPath,
   errorsByScope,
   failedScopes,
+  failingPathsOf,
   hasSucceededOn,
-  isPath
+  isPath,
+  withoutPaths
 } from './failure-scopes.ts'
 import { addSamples, emptyRoute, emptySample, type Sample } from './sample.ts'
 import { newPathSignal, type Signal } from './signal.ts'
@@ -42,25 +44,29 @@ const successesPerFailure = 3
  * rolls back. The second attempt goes back sooner, so that the old version then meets that outage.
  */
 const lastingWindows = { first: 6, again: 3, atSameAge: 1 }
+/** So many usual gaps without a request are no chance. */
+const pauseGaps = 10
 /** As in the baseline, an incident comes and goes if its pauses are no longer than this. */
 const pauseMs = 10 * MINUTE
 
 /** `retried` is the attempt before, after its test of the old version. */
 export function beginGrossCheck(retried: Analysis | null): GrossCheck {
-  const failed = retried?.control.routes.get(unmatchedRoute)?.paths ?? {}
   const followsOutage = retried?.confirmations === 0
-  const scattered = retried ? failedScopes(retried.control).filter((one) => !isPath(one)) : []
-  const oldBugs = followsOutage ? [...Object.keys(failed), ...scattered] : []
+  const oldBugs = followsOutage ? bugsIn(retried.control) : []
   return {
     streaks: new Map(),
     sample: emptySample,
     unsteadyUntilMs: followsOutage ? pauseMs : 0,
-    oldBugs: [...new Set([...(retried?.gross?.oldBugs ?? []), ...oldBugs])].filter(
-      (scope) => scope !== allRoutes
-    ),
+    oldBugs: [...new Set([...(retried?.gross?.oldBugs ?? []), ...oldBugs])],
     isWaiting: false,
     found: null
   }
+}
+
+/** The paths without a route that the old version has failed while its routes worked. */
+function bugsIn(old: Sample): readonly string[] {
+  if (mayHaveOnset(errorsByScope(old, () => true).get(allRoutes) ?? noTally)) return []
+  return [...failingPathsOf(old), ...failedScopes(old).filter((one) => one === unmatchedRoute)]
 }
 
 /** Adds a window of the release, which ends at `analysis.ageMs`. */
@@ -71,7 +77,7 @@ export function followStreaks(
 ): Analysis {
   const { gross, ageMs } = analysis
   if (gross === null || (gross.streaks.size === 0 && window.new.errors === 0)) return analysis
-  const counts = newErrorsOf(analysis, window.new, settings)
+  const counts = newErrorsOf(analysis, settings)
   const tallies = errorsByScope(window.new, counts)
   const isSplit = analysis.state === 'measuring' && analysis.method === 'split'
   const beside = errorsByScope(isSplit ? window.old : emptySample, counts)
@@ -82,14 +88,37 @@ export function followStreaks(
     const streak =
       extend(scope, gross.streaks.get(scope), tally, ageMs) ??
       begin(tally, ageMs, Math.min(window.durationMs, longestOnsetMs(settings)))
-    // A path that nobody asks for any more is not busy.
-    if (streak && (scope === allRoutes || ageMs - streak.lastMs < settings.maxWarmUpMs))
+    if (streak && (scope === allRoutes || !hasPaused(streak, ageMs, settings)))
       streaks.set(scope, streak)
   }
   const isNotable = [...streaks.values()].some((one) => failuresOf(one) >= notable)
   const sample = isNotable ? addSamples(gross.sample, window.new) : emptySample
   const next = { ...analysis, gross: { ...gross, streaks, sample } }
-  return ageMs < gross.unsteadyUntilMs && grossFailure(next) ? asUnsteady(next) : next
+  const isBack = ageMs < gross.unsteadyUntilMs && grossFailure(next) !== null
+  const hasComeAndGone = [...gross.streaks].some(
+    (one) =>
+      isFailing(one, minFailures) && !streaks.has(one[0]) && one[1].onsetMs > settings.minWarmUpMs
+  )
+  return isBack || (hasComeAndGone && analysis.confirmations > 0) ? asUnsteady(next) : next
+}
+
+/** Whether its requests have stayed away, as between the bursts of a crawler. */
+function hasPaused(streak: Streak, ageMs: number, settings: AnalysisSettings): boolean {
+  const gapMs = (streak.lastMs - streak.onsetMs) / failuresOf(streak)
+  const limitMs = Math.max(1.5 * settings.windowMs, pauseGaps * gapMs)
+  return ageMs - streak.lastMs >= Math.min(limitMs, settings.maxWarmUpMs)
+}
+
+/** Whether requests fail as they did in an outage just before, although this attempt began well. */
+export function isOutageBack(analysis: Analysis, settings: AnalysisSettings): boolean {
+  if (analysis.ageMs >= (analysis.gross?.unsteadyUntilMs ?? 0)) return false
+  return streaksOf(analysis).some(
+    ([, streak]) =>
+      failuresOf(streak) >= notable &&
+      streak.failed > share.most * streak.requests &&
+      streak.onsetMs > settings.windowMs / 2 &&
+      analysis.ageMs - streak.onsetMs < settings.maxWarmUpMs
+  )
 }
 
 /** After an outage, a failure gets the longest warm-up's time to end by itself. */
@@ -103,15 +132,16 @@ function longestOnsetMs({ windowMs }: AnalysisSettings): number {
   return (lastingWindows.first - 0.5) * windowMs
 }
 
-/** Selects the scopes whose failures count in this window. */
+/** Selects the scopes whose failures count. */
 function newErrorsOf(
-  { baseline, gross }: Analysis,
-  { routes }: Sample,
+  { baseline, gross, replaced }: Analysis,
   { ignoredKinds = [] }: AnalysisSettings
 ): (scope: string) => boolean {
-  // A path that has since got a route has only met an outage.
-  const oldBugs = gross?.oldBugs.filter((one) => !isPath(one) || !routes.has(one))
-  const failed = new Set([...failedScopes(baseline), ...(oldBugs ?? [])])
+  const failed = new Set([
+    ...failedScopes(baseline),
+    ...failingPathsOf(replaced?.before ?? emptySample),
+    ...(gross?.oldBugs.filter((one) => !isPath(one)) ?? [])
+  ])
   const ignoresNewPaths = ignoredKinds.includes('new-paths')
   return (scope) =>
     !failed.has(scope) &&
@@ -200,12 +230,14 @@ function isFresh({ lastMs }: Streak, { ageMs }: Analysis, settings: AnalysisSett
 
 /** Whether a gross failure has lasted long enough to test the old version. */
 export function isGrossFailureDue(analysis: Analysis, settings: AnalysisSettings): boolean {
-  const { ageMs, attempt } = analysis
+  const { ageMs, attempt, state, warmedUpMs } = analysis
   const { minWarmUpMs, maxWarmUpMs, windowMs } = settings
   return grossFailures(analysis).some(([scope, { failed, requests, onsetMs, lastMs }]) => {
     // Only a second attempt can fail a release, so it gives a bad start the longest warm-up.
     const isTotal = !isPath(scope) && failed > share.nearlyAll * requests
-    const mayBeCold = attempt > 1 && onsetMs <= minWarmUpMs && !isTotal
+    const isWarmingUp =
+      state === 'measuring' && warmedUpMs === null && !isSameAge(analysis, onsetMs, settings)
+    const mayBeCold = attempt > 1 && !isTotal && (onsetMs <= minWarmUpMs || isWarmingUp)
     // Timers are not exact, so the limits lie between two windows.
     if (lastMs < (mayBeCold ? maxWarmUpMs : minWarmUpMs) + windowMs / 2) return false
     // Requests for other paths than the routes may be a crawler's burst, which has ended.
@@ -223,7 +255,7 @@ function lastingMs(analysis: Analysis, onsetMs: number, settings: AnalysisSettin
 }
 
 /** Whether a gross failure has begun at about the age at which that of the attempt before did. */
-export function isSameAge(
+function isSameAge(
   { repeats }: Analysis,
   onsetMs: number,
   { windowMs, minWarmUpMs }: AnalysisSettings
@@ -232,6 +264,24 @@ export function isSameAge(
   if (earlierMs === null) return false
   if (onsetMs <= minWarmUpMs) return earlierMs <= minWarmUpMs
   return Math.abs(onsetMs - earlierMs) <= Math.max(3 * windowMs, earlierMs / 10)
+}
+
+/** Whether all routes have failed, for the first time or as they did then, so that a short test can show a recovery. */
+export function allowsQuickTest(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const found = analysis.gross?.found
+  if (found?.scope !== allRoutes) return false
+  return analysis.confirmations === 0 || isSameAge(analysis, found.onsetMs, settings)
+}
+
+/**
+ * Whether a gross failure that has returned may be that of a service which comes and goes: an attempt has
+ * already met an outage, or the failure began neither at the same age nor with the first requests.
+ */
+export function mayComeAndGo(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { confirmations, attempt, gross, repeats } = analysis
+  if (confirmations === 0 || !gross?.found || (repeats?.onsetMs ?? null) === null) return false
+  const { onsetMs } = gross.found
+  return attempt > 2 || (onsetMs > settings.windowMs && !isSameAge(analysis, onsetMs, settings))
 }
 
 /**
@@ -258,13 +308,8 @@ export function withGrossFinding(before: Analysis, judged: Analysis): Analysis {
 
 /** Gives a path that has never worked a route of its own, so that the views can name it. */
 function withRoute(sample: Sample, name: string): Sample {
-  const { paths: { [name]: counts, ...paths } = {}, ...rest } =
-    sample.routes.get(unmatchedRoute) ?? emptyRoute
-  const own = { ...emptyRoute, ...counts }
-  const [failures, refusals] = [rest.failures - own.failures, rest.refusals - own.refusals]
-  const others = { failures: Math.max(0, failures), refusals: Math.max(0, refusals), paths }
-  const routes = new Map(sample.routes).set(unmatchedRoute, { ...rest, ...others })
-  return { ...sample, routes: routes.set(name, own) }
+  const own = { ...emptyRoute, ...sample.routes.get(unmatchedRoute)?.paths?.[name] }
+  return { ...sample, routes: new Map(withoutPaths(sample, [name]).routes).set(name, own) }
 }
 
 /** The share of errors that an old version without a baseline may have: on its routes, and on others. */

@@ -8,6 +8,7 @@ import {
   grossFailure,
   isFailingGrossly,
   isGrossFailureDue,
+  isOutageBack,
   withGrossFinding
 } from './gross-failure.ts'
 import { withOldVersion } from './question.ts'
@@ -15,7 +16,7 @@ import { awaitTest, noMembers } from './turns.ts'
 
 /**
  * `before` has the streaks of a window, and `judged` also what the other checks make of that window. While
- * the node waits for another member, they do not get it, since it may be part of an outage.
+ * the node waits for another member, or for an outage to end again, they do not get it.
  */
 export function answerGrossFailure(
   before: Analysis,
@@ -23,6 +24,7 @@ export function answerGrossFailure(
   window: { readonly durationMs: number; readonly context: AnalysisContext },
   settings: AnalysisSettings
 ): Analysis {
+  if (!before.gross?.isWaiting && isOutageBack(before, settings)) return before
   const streak = grossFailure(before)
   if (streak === null || !(judged.state === 'regressed' || isGrossFailureDue(before, settings))) {
     if (!before.gross?.isWaiting) return withEndOfWatch(judged, settings)

@@ -304,7 +304,8 @@ function conclude(
   // A regression is ruled out only by a measurement, however long the traffic takes to return.
   const mustMeasureAgain =
     (signals.some(({ name }) => name === analysis.repeats?.signal) &&
-      !wasBroken(analysis.baseline)) ||
+      !wasBroken(analysis.baseline) &&
+      !isRefuted) ||
     (isUntried && analysis.repeats?.signal === 'errors')
   return mayGiveUp && !mustMeasureAgain ? accept(analysis, 'not-measured', settings) : analysis
 }

@@ -1,7 +1,7 @@
 /** A regression in spite of which the node keeps the release, blocks the rollout and asks the signers. */
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import { endedChecks, enter, type Analysis } from './analysis.ts'
-import { allRoutes, failsOldRoutes } from './failure-scopes.ts'
+import { allRoutes, isOnNewRoutes } from './failure-scopes.ts'
 import { blameFor, blameSignalOf, lastingAction, type AnalysisContext } from './finding.ts'
 import { isOldVersionNoBetter, wasWorse } from './replaced-version.ts'
 import { analysisView } from './view.ts'
@@ -21,11 +21,11 @@ export function withOldVersion(
 }
 
 function hasReturnedOnNewRoutes(analysis: Analysis): boolean {
-  const { signal, confirmations, repeats, canary, baseline, gross } = analysis
+  const { signal, confirmations, repeats, baseline, gross } = analysis
   if (signal !== 'errors' || confirmations === 0 || repeats?.wasOnOldRoutes !== false) return false
   // A quiet app's few requests do not show which routes are new.
   if (gross?.found?.scope === allRoutes && baseline.requests < minRequests) return false
-  return !failsOldRoutes(canary, [baseline])
+  return isOnNewRoutes(analysis, [baseline])
 }
 
 /** Call it after each step of an analysis, which has led from `before` to `analysis`. */

@@ -3,9 +3,8 @@ import { isLastAttempt } from '../../blame/attempts.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis, AnalysisWindow } from './analysis.ts'
 import { attribute, attributeWithoutRollback, type Recovery } from './attribution.ts'
-import { allRoutes } from './failure-scopes.ts'
 import type { AnalysisContext } from './finding.ts'
-import { isSameAge } from './gross-failure.ts'
+import { allowsQuickTest, mayComeAndGo } from './gross-failure.ts'
 import { addSamples, emptySample, type Sample } from './sample.ts'
 import { isClearlyBeyond, type Observation } from './sequential-test.ts'
 import { minBadRequests } from './signal.ts'
@@ -90,7 +89,8 @@ function checkRecovery(
   const recent = addSamples(analysis.recent, sample)
   const windows = analysis.windows + 1
   const pending = [{ ...analysis, recent, windows }, null] as const
-  const isQuick = analysis.state === 'verifying' && analysis.gross?.found?.scope === allRoutes
+  const isTest = analysis.state === 'verifying'
+  const isQuick = isTest && allowsQuickTest(analysis, settings)
   if (windows < recoveryWindows && !(isQuick && windows === quickRecoveryWindows)) return pending
   const checked = { ...analysis, recent: emptySample, windows: 0 }
   const regression = signal.observe(analysis.canary)
@@ -102,28 +102,19 @@ function checkRecovery(
     replaced?.isProven === false && state !== 'regressed' && !context.failsOnOldNodes
   const old = isOwnFault ? signal.observe(replaced.before) : null
   if (hasRecovered(now, regression, old)) {
-    const isUnclear =
-      analysis.state === 'verifying' && failsOtherRequests(analysis, recent, settings)
-    return isUnclear
-      ? [{ ...checked, lastingSignal: null }, 'fails-otherwise']
-      : [checked, 'recovered']
+    if (isTest && failsOtherRequests(analysis, recent, settings))
+      return [{ ...checked, lastingSignal: null }, 'fails-otherwise']
+    // Users are safe meanwhile, so the test that blames the release can outlast a pause of the outage.
+    const isEarly = isTest && analysis.elapsedMs < settings.maxWarmUpMs
+    return [checked, isEarly && mayComeAndGo(analysis, settings) ? null : 'recovered']
   }
   if (windows < recoveryWindows) return pending
   const isCold =
     signal.duringWarmUp === 'nothing'
       ? analysis.elapsedMs < settings.maxWarmUpMs
-      : analysis.elapsedMs < settings.minWarmUpMs &&
-        share < badShare(regression) / 2 &&
-        !mayComeAndGo(analysis, settings)
+      : analysis.elapsedMs < settings.minWarmUpMs && share < badShare(regression) / 2
   // A later recovery may be the end of an outage, and not the effect of the rollback.
   return [{ ...checked, lastingSignal: null }, isCold ? null : 'affected']
-}
-
-/** A late failure that returns at another age may be that of a service, which has recovered just after the rollback. */
-function mayComeAndGo(analysis: Analysis, settings: AnalysisSettings): boolean {
-  const onsetMs = analysis.gross?.found?.onsetMs ?? 0
-  const isLate = analysis.confirmations > 0 && onsetMs > settings.minWarmUpMs
-  return isLate && !isSameAge(analysis, onsetMs, settings)
 }
 
 /** `old` is what an unproven version was like before the switch. */

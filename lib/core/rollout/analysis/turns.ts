@@ -49,8 +49,8 @@ const times = {
   silentMs: 2 * MINUTE,
   /** The same for the result of a second attempt, which is not renewed. */
   resultMs: 15 * MINUTE,
-  /** The same for a second attempt that does not begin. */
-  startMs: 5 * MINUTE,
+  /** The same for a second attempt that does not begin, or whose test of the old version does not end. */
+  startMs: 7 * MINUTE,
   /** One member may be wrong about an outage, so after this time a second one tests too. */
   oneWitnessMs: 10 * MINUTE,
   /** The longest waits for a test, whatever members claim: with invites, and in an open network. */
