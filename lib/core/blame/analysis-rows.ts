@@ -26,8 +26,6 @@ export type BlameSignal = (typeof measuredSignals | typeof guessedSignals)[numbe
 export interface AnalysisFacts {
   /** The check that has found something. */
   readonly signal: BlameSignal
-  /** What is being judged. */
-  readonly change: 'release' | 'variables'
   /**
    * `fails`: nodes that still run the previous version show the same finding. `untestable`: the node
    * cannot roll back, or has not been able to since the finding.
@@ -61,7 +59,7 @@ export interface AnalysisFacts {
 
 export interface AnalysisRow extends Row<
   AnalysisFacts,
-  'roll-back' | 'test-previous' | 'ask' | 'wait' | 'continue'
+  'test-previous' | 'ask' | 'wait' | 'continue'
 > {
   readonly fault: Fault
 }
@@ -208,21 +206,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
   }
 ]
 
-/** The previous values are still safe, and setting the new ones again is cheap. */
-const forVariables: readonly AnalysisRow[] = [
-  {
-    name: 'variables-regressed',
-    when: {
-      signal: [...measuredSignals, 'failure-words'],
-      change: 'variables',
-      symptom: 'lasting'
-    },
-    action: 'roll-back',
-    fault: 'release',
-    explanation: 'The app measures worse with the new variables, so the node refuses them.'
-  }
-]
-
 export const analysisRows: readonly AnalysisRow[] = [
   {
     name: 'accepted',
@@ -240,7 +223,6 @@ export const analysisRows: readonly AnalysisRow[] = [
     explanation:
       'A rollback gives up the jobs, routes and speed that a later version brought, so their loss does not count.'
   },
-  ...forVariables,
   ...whileNewVersionServes,
   {
     name: 'undecided',

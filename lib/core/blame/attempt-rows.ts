@@ -4,10 +4,8 @@ import type { Fault, Row } from './blame.ts'
 
 /** `judgeAttempt` in `attempts.ts` completes them. */
 export interface AttemptFacts {
-  /** The symptom. `process`: an exit, a crash loop or a failed probe. */
-  readonly signal: BlameSignal | 'process' | 'machine-down' | 'standstill'
-  /** New variables are being judged, and not a release. */
-  readonly isOfVariables: boolean
+  /** The symptom. `process`: an exit, a crash loop or a failed probe. `variables`: any failure with new values. */
+  readonly signal: BlameSignal | 'process' | 'machine-down' | 'standstill' | 'variables'
   /**
    * How the previous version, or the previous variables, fared under the same check. `pending`: the
    * check goes on. `unclear`: it ran without a result.
@@ -54,9 +52,10 @@ export interface AttemptRow extends Row<
 }
 
 const whenOldVersionWorks: readonly AttemptRow[] = [
+  // Each attempt with a wrong password can harm, and setting the values again is cheap.
   {
     name: 'variables-refused',
-    when: { oldVersion: 'works', isOfVariables: true },
+    when: { signal: 'variables', oldVersion: 'works' },
     action: 'roll-back',
     fault: 'release',
     explanation: 'The app works only with the previous variables, so the node refuses the new ones.'
@@ -109,6 +108,23 @@ const bySymptom: readonly AttemptRow[] = [
     counting: 'one-back',
     explanation:
       'The machine fails with the previous version too, so the node does not blame the release, and tries it again.'
+  },
+  {
+    name: 'variables-failed-twice',
+    when: { signal: 'variables', isFirstAttempt: false },
+    action: 'roll-back',
+    fault: 'release',
+    explanation:
+      'The app has failed with the new variables at two attempts, so the node refuses them.'
+  },
+  // Values must not come into force when nobody expects them any more.
+  {
+    name: 'variables-not-retried',
+    when: { signal: 'variables', oldVersion: affected, course: 'lasting' },
+    action: 'roll-back',
+    fault: 'release',
+    explanation:
+      'The app has not recovered with the previous variables in time, or a later change is waiting, so the node refuses the new ones.'
   },
   {
     name: 'standstill-ended-late',

@@ -511,12 +511,10 @@ export const trafficRows: Rows<TrafficFacts, 'ignore' | 'count'> = [
 export interface VariablesFacts {
   /** Only a worker fails, which kept crashing with the previous values too. */
   readonly wasBroken: boolean
-  /** The app has not run with other values on this node. */
-  readonly isFirstInstall: boolean
 }
 
 /** What follows when a process fails with new variables? */
-export const variablesRows: Rows<VariablesFacts, 'ignore' | 'test-previous' | 'roll-back'> = [
+export const variablesRows: Rows<VariablesFacts, 'ignore' | 'test-previous'> = [
   {
     name: 'broken-before-variables',
     when: { wasBroken: true },
@@ -524,17 +522,10 @@ export const variablesRows: Rows<VariablesFacts, 'ignore' | 'test-previous' | 'r
     explanation: 'The worker was broken before the variables changed, so its crashes do not count.'
   },
   {
-    name: 'variables-of-first-install',
-    when: { wasBroken: false, isFirstInstall: true },
-    action: 'test-previous',
-    explanation: 'The release may be at fault, so the node tests it with the previous values.'
-  },
-  {
     name: 'variables-failed',
     when: {},
-    action: 'roll-back',
-    explanation:
-      'The app failed with the new variables, and setting them again is cheap, so the node refuses them.'
+    action: 'test-previous',
+    explanation: 'The app has failed with the new variables, so the node tests the previous ones.'
   }
 ]
 

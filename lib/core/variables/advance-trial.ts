@@ -1,39 +1,58 @@
 /** Moves a trial of new values through its phases, and votes with its result. */
+import { MINUTE, SECOND } from '../base/units.ts'
+import { judgeAttempt, nextAttempt, type OldVersionTest } from '../blame/attempts.ts'
 import type { Step, VariablesInput, VariablesState, Vote } from './state.ts'
 import {
   beginWatch,
-  blameVariables,
   excuseWorker,
   failureOf,
   hasPassed,
   observe,
-  type Failure,
+  type PreviousTest,
   type Trial
 } from './trial.ts'
 import { applyChanges, haveSameValues, type VariableSet } from './values.ts'
 import { isFinal, isVotingOver } from './verdict.ts'
 
+const testTimes = {
+  /** The previous values must work for longer than the default `badFor`. */
+  worksMs: 20 * SECOND,
+  /** The crashes of a worker with the new values count against it for a moment longer. */
+  aftermathMs: 10 * SECOND,
+  /** For a result. An idle worker is watched for as long as the analysis needs. */
+  resultMs: 2 * MINUTE,
+  /** For the end of an outage. With the second attempt, that is within the ten minutes of `--wait`. */
+  outageMs: 5 * MINUTE
+}
+
 export function advanceTrial(given: VariablesInput, state: VariablesState, before: Trial): Step {
   const input = { ...given, app: excuseWorker(before, given.app) }
   const { app, nowMs } = input
+  if (before.test !== undefined) return testPrevious(input, state, before, before.test)
   const trial = observe(before, app, nowMs)
-  if (trial.queue === 'in-doubt') return testQueue(input, state, trial)
   if (trial.phase === 'reverting') return advanceRevert(input, state, trial)
   if (app.handover === 'restart')
     return { state: reject(state, trial.tried, 'restart', nowMs), votes: [] }
   const failure = failureOf(trial, app)
+  const open = undecided(input, state, trial)
+  const cause = failure ?? (app.analysis === 'idle' ? 'errors' : null)
+  if (open.length > 0 && cause !== null && trial.previous !== null) {
+    const kept = input.changes.filter(
+      ({ ref }) => trial.tried.changes.includes(ref) && !open.includes(ref)
+    )
+    const previous = (cause === 'start' ? null : applyChanges(kept)) ?? trial.previous
+    const wasIdle = failure === null || trial.wasIdle === true
+    const test = { cause, hasFailed: false }
+    const next = { ...enterPhase(input, trial, 'reverting'), previous, test, wasIdle }
+    return { state: { ...state, trial: next }, votes: [] }
+  }
   // The handover has gone back to the old process by itself.
   if (failure === 'start') {
     const working = trial.previous ?? state.working
     const rejected = { ...reject(state, trial.tried, 'failed', nowMs), working }
     return vote(input, rejected, trial, { result: 'failed', cause: failure })
   }
-  const open = undecided(input, state, trial)
-  if (open.length > 0 && failure !== null) return fail(input, state, trial, failure)
-  if (open.length > 0 && app.analysis === 'idle') {
-    const test = { ...enterPhase(input, trial, 'reverting'), queue: 'in-doubt' } as const
-    return { state: { ...state, trial: test }, votes: [] }
-  }
+  if (open.length > 0 && failure !== null) return failFirstInstall(input, state, trial)
   const isOver = open.length === 0 || (hasPassed(trial, nowMs) && app.analysis === 'passed')
   if (!isOver || app.handover !== 'done' || app.hasStandby)
     return { state: { ...state, trial }, votes: [], endsStandby: isOver }
@@ -45,19 +64,55 @@ function enterPhase({ app, nowMs }: VariablesInput, trial: Trial, phase: Trial['
   return { ...trial, ...beginWatch(app), phase, sinceMs: nowMs }
 }
 
-/** An idle worker counts against the new values only if it is busy again with the previous ones. */
-function testQueue(input: VariablesInput, state: VariablesState, trial: Trial): Step {
+/** Watches the previous values after a failure, and carries out what the table of blame answers. */
+function testPrevious(
+  input: VariablesInput,
+  state: VariablesState,
+  before: Trial,
+  { cause, hasFailed: hadFailed }: PreviousTest
+): Step {
   const { app, nowMs } = input
-  const rejected = reject(state, trial.tried, 'failed', nowMs)
-  if (trial.judged.some((ref) => state.verdicts[ref]?.verdict === 'failed'))
-    return { state: rejected, votes: [] }
-  if (app.analysis === 'failed')
-    return vote(input, rejected, trial, { result: 'failed', cause: 'errors' })
-  const canTell = app.handover !== 'restart' && failureOf(trial, app) === null
-  if (canTell && app.analysis !== 'passed' && undecided(input, state, trial).length > 0)
+  // If the previous values do not start, the recovery of the present process ends the outage.
+  const isStuck = app.handover === 'failed' || app.handover === 'restart'
+  const watched = observe(before, isStuck ? { ...app, handover: 'done' } : app, nowMs)
+  const isAftermath = app.worker !== undefined && nowMs < before.sinceMs + testTimes.aftermathMs
+  const isDown = app.handover === 'done' && app.health === 'bad' && !isAftermath
+  const isAffected = app.analysis === 'fails' || app.analysis === 'recovered'
+  const hasFailed = hadFailed || isStuck || isDown || isAffected || watched.exits > 0
+  const trial = { ...watched, test: { cause, hasFailed } }
+  const seen = { signal: 'variables', ...previousResult(input, trial, hasFailed) } as const
+  const { row, attempts } = judgeAttempt(trial, seen)
+  const isRefused = trial.judged.some((ref) => state.verdicts[ref]?.verdict === 'failed')
+  const isDecided = undecided(input, state, trial).length === 0
+  if (isRefused || (row.action === 'roll-back' && !isDecided)) {
+    const reverting = { ...trial, test: undefined, judged: [] }
+    return vote(input, { ...state, trial: reverting }, trial, { result: 'failed', cause })
+  }
+  if (row.action === 'wait' && !isDecided)
     return { state: { ...state, trial }, votes: [], endsStandby: true }
-  const again = { ...enterPhase(input, trial, 'watching'), queue: 'empty' } as const
-  return { state: { ...state, trial: again }, votes: [] }
+  const again = { ...enterPhase(input, trial, 'watching'), ...nextAttempt(attempts) }
+  return { state: { ...state, trial: { ...again, test: undefined } }, votes: [] }
+}
+
+function previousResult(
+  { app, changes, nowMs }: VariablesInput,
+  { healthyMs, sinceMs, judged, wasIdle }: Trial,
+  hasFailed: boolean
+): Pick<OldVersionTest, 'oldVersion' | 'course'> {
+  const isCalm = app.analysis === 'works' || app.analysis === 'recovered'
+  const works = isCalm && healthyMs !== null && nowMs >= healthyMs + testTimes.worksMs
+  if (!hasFailed) {
+    if (works) return { oldVersion: 'works' }
+    const isLate = nowMs >= sinceMs + testTimes.resultMs && (wasIdle !== true || healthyMs === null)
+    return isLate ? { oldVersion: 'unclear', course: 'lasting' } : { oldVersion: 'pending' }
+  }
+  if (works) return { oldVersion: 'fails', course: 'ended' }
+  // A later change may be what the app needs, and it cannot begin before this one has a verdict.
+  const isAwaited = changes
+    .slice(changes.findLastIndex(({ ref }) => judged.includes(ref)) + 1)
+    .some(({ stated }) => stated !== 'failed')
+  const isLasting = isAwaited || nowMs >= sinceMs + testTimes.outageMs
+  return { oldVersion: 'fails', course: isLasting ? 'lasting' : 'present' }
 }
 
 /** The changes in the trial whose verdict is not final. Only these can be taken back. */
@@ -75,24 +130,17 @@ function undecided(
     .map(({ ref }) => ref)
 }
 
-function fail(input: VariablesInput, state: VariablesState, trial: Trial, cause: Failure): Step {
+/** The release may be at fault, so the failure counts only once the app has worked without the newest change. */
+function failFirstInstall(input: VariablesInput, state: VariablesState, trial: Trial): Step {
   const { changes, isServedElsewhere } = input
-  const open = undecided(input, state, trial)
-  const isFirstInstall = trial.previous === null
-  const suspects = isFirstInstall ? open.slice(-1) : open
+  const suspects = undecided(input, state, trial).slice(-1)
   const previous = applyChanges(
     changes.filter(({ ref }) => trial.tried.changes.includes(ref) && !suspects.includes(ref))
   )
-  const reverting = enterPhase(input, trial, 'reverting')
-  if (blameVariables(trial, input.app).action === 'roll-back') {
-    const next = { ...reverting, previous: previous ?? trial.previous, judged: [] }
-    return vote(input, { ...state, trial: next }, trial, { result: 'failed', cause })
-  }
   // An app that has never run without variables might start with unsafe defaults.
   const isSafe = previous !== null && (previous.variables.length > 0 || isServedElsewhere)
-  // The release may be at fault, so the failure counts only once the previous values have worked.
-  const next = isSafe ? { ...reverting, previous, judged: suspects } : null
-  return { state: { ...state, trial: next }, votes: [] }
+  const reverting = { ...enterPhase(input, trial, 'reverting'), previous, judged: suspects }
+  return { state: { ...state, trial: isSafe ? reverting : null }, votes: [] }
 }
 
 function advanceRevert(input: VariablesInput, state: VariablesState, trial: Trial): Step {

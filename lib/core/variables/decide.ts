@@ -4,6 +4,7 @@
  * failed. See spec/variables.md.
  */
 import { backoffMs } from '../base/backoff.ts'
+import { nextAttempt, noAttempts } from '../blame/attempts.ts'
 import { DAY, MINUTE, SECOND } from '../base/units.ts'
 import { advanceTrial, vote } from './advance-trial.ts'
 import type { ChangeFacts, Step, VariablesInput, VariablesState, Vote } from './state.ts'
@@ -206,6 +207,7 @@ function beginTrial(
     trial: {
       ...plan,
       ...beginWatch(app),
+      ...nextAttempt(noAttempts),
       phase: 'watching',
       sinceMs: nowMs,
       release,
@@ -390,7 +392,7 @@ function repeatedVotes({ changes, nowMs }: VariablesInput, state: VariablesState
   return changes.flatMap(({ ref, stated, reports, ownReport }): Vote[] => {
     const known = verdicts[ref]
     if (known === undefined) {
-      const isJudging = trial?.phase === 'watching' || trial?.queue === 'in-doubt'
+      const isJudging = trial?.phase === 'watching' || trial?.test !== undefined
       const isTrying = isJudging && trial.judged.includes(ref)
       const isSaid = ownReport?.result === 'trying' && nowMs < ownReport.signedMs + trying.everyMs
       return isTrying && !isSaid ? [{ ref, result: 'trying', cause: 'none' }] : []

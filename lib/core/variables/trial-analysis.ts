@@ -4,22 +4,26 @@ import { hasPassed, type Analysis } from '../rollout/analysis/analysis.ts'
 import { samplesOf, surveyOf, type History } from '../rollout/analysis/baseline.ts'
 import { beginAnalysis, type Canary } from '../rollout/analysis/driver.ts'
 import { beginOutputChecks } from '../rollout/analysis/error-output.ts'
-import { blameFor, blameSignalOf, type AnalysisContext } from '../rollout/analysis/finding.ts'
+import { blameSignalOf, type AnalysisContext } from '../rollout/analysis/finding.ts'
 import {
   beginActivityCheck,
   isIdlenessUndecided,
   slowStartMs
 } from '../rollout/analysis/idle-workers.ts'
 import { isMeasurable } from '../rollout/analysis/measuring.ts'
+import { userOutcomes } from '../rollout/analysis/routes.ts'
+import { minBadRequests } from '../rollout/analysis/signal.ts'
 import type { Sample } from '../rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../rollout/plan/analysis-settings.ts'
 
-/** `idle`: a worker has fallen idle, and only the previous values can show whether it has jobs. */
+/** `idle`: a worker has fallen idle, which an empty queue causes too. */
 export type TrialOutcome = 'pending' | 'passed' | 'failed' | 'idle'
+
+/** How the app fares with the previous values. `recovered`: it has failed with them too, but no longer. */
+export type PreviousOutcome = 'pending' | 'works' | 'fails' | 'recovered'
 
 /** New values have no rollout and no release command, and the previous values can always return. */
 export const variablesContext: AnalysisContext = {
-  isOfVariables: true,
   canRollBack: true,
   isCompleted: false,
   isWidened: false,
@@ -34,6 +38,7 @@ export const variablesContext: AnalysisContext = {
 
 /** An app without traffic passes after this time, if it prints no errors. */
 const quietMs = 30 * SECOND
+export const trialWindowMs = 5 * SECOND
 const maxErrorShare = 0.4
 
 /**
@@ -49,7 +54,7 @@ export function trialSettings(release: AnalysisSettings): AnalysisSettings {
     splitPpm: 0,
     // The previous values are not tested, so a crawler could not be ruled out.
     ignoredKinds: ['new-paths'],
-    windowMs: 5 * SECOND,
+    windowMs: trialWindowMs,
     watchWindowMs: 40 * SECOND,
     minWarmUpMs: quietMs,
     maxWarmUpMs,
@@ -90,17 +95,22 @@ export function beginTrialAnalysis(
 
 export function trialOutcome(analysis: Analysis): TrialOutcome {
   const { state, question, outputs, activity } = analysis
-  if (state === 'failed') return 'failed'
-  if (state === 'retrying') return 'passed'
-  if (state === 'regressed') {
-    const seen = { of: 'variables' } as const
-    const { action, fault } = blameFor(blameSignalOf(analysis), seen, variablesContext)
-    if (fault === 'release') return 'failed'
-    return action === 'test-previous' ? 'idle' : 'passed'
-  }
+  if (state === 'regressed') return blameSignalOf(analysis) === 'idle' ? 'idle' : 'failed'
   if (question !== null) return 'pending'
   if (activity !== null && (activity.ageMs < slowStartMs || isIdlenessUndecided(activity)))
     return 'pending'
   const isCalm = outputs.every(({ ageMs, rises, lines }) => ageMs >= quietMs && rises + lines === 0)
   return hasPassed(analysis) && isCalm ? 'passed' : 'pending'
+}
+
+/** For an analysis that has regressed, and has since watched the previous values. */
+export function previousOutcome({ state, confirmations }: Analysis): PreviousOutcome {
+  if (state === 'retrying') return confirmations > 0 ? 'works' : 'recovered'
+  return state === 'outage' ? 'fails' : 'pending'
+}
+
+/** After a crash, an outage may show only in requests. Null while those are too few to tell. */
+export function failsMostRequests(sample: Sample): boolean | null {
+  const { good, bad } = userOutcomes(sample)
+  return good + bad < minBadRequests ? null : bad > good
 }

@@ -1,8 +1,9 @@
 /** Judges new values by how the app fares with them on this server. */
 import { SECOND } from '../base/units.ts'
 import type { Trial as TrialResult } from '../records/evidence/types.ts'
-import type { TrialOutcome } from './trial-analysis.ts'
+import type { PreviousOutcome, TrialOutcome } from './trial-analysis.ts'
 import type { VariableSet } from './values.ts'
+import type { Attempts } from '../blame/attempts.ts'
 import { findRow } from '../blame/blame.ts'
 import { variablesRows } from '../blame/other-rows.ts'
 
@@ -29,8 +30,11 @@ export interface AppFacts {
   readonly worker?: { readonly name: string; readonly isCrashing: boolean }
   /** The time of the serving process's last unplanned exit, or 0. */
   readonly exitMs: number
-  /** The canary analysis of the values on trial. It passes them if it has nothing to compare. */
-  readonly analysis: TrialOutcome
+  /**
+   * The canary analysis of the values on trial, which passes them if it has nothing to compare, or of
+   * the previous values while those are tested.
+   */
+  readonly analysis: TrialOutcome | PreviousOutcome
 }
 
 /** The observation of one process. */
@@ -41,7 +45,13 @@ export interface Watch {
   readonly exits: number
 }
 
-export interface Trial extends Watch {
+/** The test of the previous values, which shows whether an outage explains a failure. */
+export interface PreviousTest {
+  readonly cause: Failure
+  readonly hasFailed: boolean
+}
+
+export interface Trial extends Watch, Attempts {
   /** `watching`: the app gets the new values. `reverting`: it gets the previous values again. */
   readonly phase: 'watching' | 'reverting'
   readonly sinceMs: number
@@ -51,11 +61,10 @@ export interface Trial extends Watch {
   readonly previous: VariableSet | null
   /** The changes on which the result is a vote. */
   readonly judged: readonly string[]
-  /**
-   * Set once a worker has fallen idle. `in-doubt`: the previous values are to show whether it has
-   * jobs. `empty`: it had none, so the new values get a second trial.
-   */
-  readonly queue?: 'in-doubt' | 'empty'
+  /** Set while the previous values are tested. */
+  readonly test?: PreviousTest | undefined
+  /** A worker has fallen idle. If it has no jobs with the previous values either, that check ends. */
+  readonly wasIdle?: boolean
   /** A worker or scheduled job that kept crashing with the previous values too. */
   readonly brokenWorker?: string
 }
@@ -67,13 +76,12 @@ export function beginWatch({ exitMs }: AppFacts): Watch {
 }
 
 /** Asks the table of blame about a process that fails with the values on trial. */
-export function blameVariables(
-  { brokenWorker, previous }: Trial,
+function blameVariables(
+  { brokenWorker }: Trial,
   { health, worker }: AppFacts
 ): (typeof variablesRows)[number] {
   return findRow(variablesRows, {
-    wasBroken: health !== 'healthy' && brokenWorker !== undefined && worker?.name === brokenWorker,
-    isFirstInstall: previous === null
+    wasBroken: health !== 'healthy' && brokenWorker !== undefined && worker?.name === brokenWorker
   })
 }
 

@@ -142,7 +142,9 @@ export class VariablesController {
     const before = this.#state
     this.#hadTrial = before.trial !== null
     const app = this.#appFacts(port, nowMs)
-    const outcome = await analysis.followTrial(before.trial, app.handover === 'done')
+    const isTestable = app.handover !== 'pending' && !app.hasStandby
+    const hasValues = before.trial?.test ? isTestable : app.handover === 'done'
+    const outcome = await analysis.followTrial(before.trial, hasValues)
     const kept = lapsed.filter((known) => before.verdicts[changeRef(known)]?.verdict === 'passed')
     const others = this.#otherServers()
     const input = {
@@ -189,8 +191,9 @@ export class VariablesController {
   /** Runs before the previous values return, which discards the output. A pass removes the record. */
   async #recordResult(trial: Trial, votes: readonly Vote[]): Promise<void> {
     const { ports, services } = this.#deps
-    const { result } =
-      votes.find(({ ref, cause }) => trial.judged.includes(ref) && cause !== 'fleet') ?? {}
+    if (trial.test !== undefined) return
+    const own = votes.find(({ ref, cause }) => trial.judged.includes(ref) && cause !== 'fleet')
+    const result = this.#state.trial?.test === undefined ? own?.result : 'failed'
     if (result !== 'passed' && result !== 'failed') return
     const failure = result === 'failed' ? await this.#describeFailure(trial) : null
     const code = await saveLastRegression(

@@ -7,7 +7,8 @@ import { withSeededSealing } from '../../support/histories/seeded-sealing.ts'
 import {
   playBusyVariables,
   playReleaseAfterChange,
-  playVariables
+  playVariables,
+  playVariablesInOutage
 } from '../../support/histories/variables-world.ts'
 import { firstSeeds, playsAllSeeds } from '../../support/seeds.ts'
 
@@ -41,6 +42,11 @@ test('servers end with the last values that worked', { timeout: 9 * MINUTE }, as
   }
   const missed = states.filter((state) => !seen.has(state))
   if (playsAllSeeds) t.alike(missed, [])
+})
+
+test('only an outage earns new values a second attempt, and only for a while', async (t) => {
+  for (let seed = 1; seed <= 10; seed++)
+    t.is((await playVariablesInOutage(seed)).violation, null, `seed ${seed}`)
 })
 
 test('a release waits for a change of variables that is being tried', async (t) => {

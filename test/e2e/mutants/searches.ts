@@ -23,7 +23,7 @@ import {
   playUpdaters
 } from '../../support/histories/updaters/play.ts'
 import { drawSupersededHistory } from '../../support/histories/superseded-history.ts'
-import { playVariables } from '../../support/histories/variables-world.ts'
+import { playVariables, playVariablesInOutage } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
 import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
 import { play } from '../../support/histories/world.ts'
@@ -55,6 +55,7 @@ export const searches = {
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
   users: async (seed: number) => (await playUpdaters(lastSeedWithoutActs + seed)).violation,
   variables: async (seed: number) => (await playVariables(seed)).violation,
+  'variables-in-outage': async (seed: number) => (await playVariablesInOutage(seed)).violation,
   verify: async (seed: number) => playVerify(seed),
   words: async (seed: number) => (await playWords(drawWordsHistory(seed))).violation,
   workers: async (seed: number) => playWorker(seed)

@@ -2,6 +2,7 @@
 import type { Mutant } from './mutant.ts'
 
 const controller = 'daemon/node/variables-controller.js'
+const trial = 'core/variables/advance-trial.js'
 const confirmation = 'publisher/variables/draft-confirmation.js'
 
 export const variableMutants: Readonly<Record<string, Mutant>> = {
@@ -9,6 +10,23 @@ export const variableMutants: Readonly<Record<string, Mutant>> = {
     description: 'values pass whatever the analysis finds',
     edits: [[controller, 'analysis: outcome', "analysis: 'passed'"]],
     search: 'variables'
+  },
+  'variables-outage': {
+    description: 'an outage during their trial refuses good values',
+    edits: [
+      [trial, 'const hasFailed = hadFailed ||', 'const hasFailed = false && hadFailed; void 0 ||']
+    ],
+    search: 'variables-in-outage'
+  },
+  'variables-late': {
+    description: 'values come into force after an outage of any length',
+    edits: [[trial, 'outageMs: 5 * MINUTE', 'outageMs: Infinity']],
+    search: 'variables-in-outage'
+  },
+  'variables-block-fix': {
+    description: 'values that wait for an outage to end delay a later change',
+    edits: [[trial, 'isLasting = isAwaited ||', 'isLasting =']],
+    search: 'variables-in-outage'
   },
   'variables-standby': {
     description: 'the process with the old values stays on standby after the verdict',

@@ -51,6 +51,8 @@ const steps = [
   'revoke-all'
 ] as const
 
+const outageKinds = ['short', 'long', 'replaced', 'bad', 'bad-in-outage'] as const
+
 export interface VariablesResult {
   readonly violation: string | null
   readonly reached: ReadonlySet<string>
@@ -77,6 +79,13 @@ export async function playReleaseAfterChange(seed: number): Promise<VariablesRes
   return world
 }
 
+/** The database fails around the trial of a change. */
+export async function playVariablesInOutage(seed: number): Promise<VariablesResult> {
+  const world = new VariablesWorld(seed)
+  await withSeededSealing(seed, () => world.playOutage())
+  return world
+}
+
 class VariablesWorld implements ServerWorld, VariablesResult {
   readonly network: Network
   readonly seed: number
@@ -94,6 +103,8 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   /** Values that have been replaced or refused for good. */
   readonly #retired = new Set<string>()
   readonly #triedOn = new Map<string, Set<Server>>()
+  /** How often a server has begun a handover to each value. */
+  readonly #trials = new Map<string, number>()
   /** Servers that were away, and may start once with what they had. */
   readonly #returning = new Set<Server>()
   #count = 0
@@ -171,7 +182,7 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   async playBusy(): Promise<void> {
     let first: Server | undefined
     this.#isBusy = (server) => server === (first ??= server)
-    await this.#startThree()
+    await this.#startServers()
     const next = await this.#change({ A: this.#value('good') })
     await this.network.run(15 * MINUTE)
     for (const server of this.#online) {
@@ -184,7 +195,7 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   }
 
   async playReleaseAfterChange(): Promise<void> {
-    await this.#startThree()
+    await this.#startServers()
     const before = this.#online[0]!.runs
     const next = await this.#change({ A: this.#value('good') })
     await this.#release()
@@ -197,11 +208,46 @@ class VariablesWorld implements ServerWorld, VariablesResult {
     if (upgraded().length < 3) this.#fail('the release did not reach every server')
   }
 
-  async #startThree(): Promise<void> {
+  /**
+   * A good value outlasts a short outage, and none comes into force after a long one. A bad value is
+   * tried again only after an outage, and a later change does not wait for that outage to end.
+   */
+  async playOutage(): Promise<void> {
+    const { network } = this
+    await this.#startServers(this.#pick([1, 3]))
+    const kind = outageKinds[this.seed % outageKinds.length]!
+    const value = this.#value(kind.startsWith('bad') ? this.#pick(flaws) : 'good')
+    const next = await this.#change({ A: value })
+    const trials = (): number => this.#trials.get(value) ?? 0
+    // The outage begins before the app starts with the value, or while it is being measured.
+    if (this.#random.next() < 0.5) await network.run(25 * SECOND)
+    this.#setDatabase(kind !== 'bad')
+    await network.run(kind === 'long' ? 15 * MINUTE : this.#pick([150, 240]) * SECOND)
+    if (kind === 'replaced') {
+      const later = this.#value('good')
+      const fixed = await this.#change({ A: later })
+      await network.run(2 * MINUTE)
+      if (!this.#triedOn.has(later)) this.#fail('the later change waits for the outage to end')
+      this.#setDatabase(false)
+      return await this.#settle(fixed)
+    }
+    this.#setDatabase(false)
+    await this.#settle(kind === 'short' ? next : {})
+    const most = kind === 'bad-in-outage' ? 2 : 1
+    if (kind !== 'short' && trials() > most) this.#fail(`"${value}" had ${trials()} trials`)
+  }
+
+  #setDatabase(isDown: boolean): void {
+    for (const server of this.#online) server.app.count()
+    this.#log(`the database is ${isDown ? 'down' : 'up'}`)
+    this.isDatabaseDown = isDown
+  }
+
+  async #startServers(servers = 3): Promise<void> {
     await this.#seeder.boot()
     await this.#team.found()
     await this.#release()
-    for (let i = 0; i < 3; i++) await this.#join()
+    for (let i = 0; i < servers; i++) await this.#join()
     await this.#settle({})
   }
 
@@ -423,6 +469,9 @@ class VariablesWorld implements ServerWorld, VariablesResult {
     this.#log(`${server.name} starts with ${JSON.stringify(env)}`)
     for (const value of Object.values(env))
       this.#triedOn.set(value, (this.#triedOn.get(value) ?? new Set<Server>()).add(server))
+    const { op } = server.app.state
+    for (const value of op?.state === 'cutover' ? Object.values(env) : [])
+      this.#trials.set(value, (this.#trials.get(value) ?? 0) + 1)
     this.#checkValues(server, env)
     const isNew = server.app.pointer === null
     if (isNew && flaws.some((flaw) => hasFlaw(env, flaw)))

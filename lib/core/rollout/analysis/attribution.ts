@@ -118,7 +118,6 @@ export function judge(
   const signal = blameSignalOf(before)
   const { row, attempts } = judgeAttempt(before, {
     signal,
-    isOfVariables: context.isOfVariables === true,
     mayHaveBrokenOld: context.hasReleaseCommand,
     predatesRelease: before.earlierFaults.includes(before.signal ?? ''),
     isWidened: context.isWidened,

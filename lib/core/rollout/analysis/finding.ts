@@ -22,7 +22,6 @@ export interface AnalysisContext
   extends Pick<AnalysisFacts, 'isHotfix' | 'isRollback'>, Pick<AttemptFacts, 'isWidened'> {
   /** The release has a release command, which may have changed a database that both versions use. */
   readonly hasReleaseCommand: boolean
-  readonly isOfVariables?: boolean
   readonly canRollBack: boolean
   /** Whether the members have completed the release's rollout. */
   readonly isCompleted: boolean
@@ -79,8 +78,6 @@ export type Observation =
   | { readonly of: 'old-nodes-too' }
   /** In a follower's declared readings, which it cannot compare with those of members. */
   | { readonly of: 'follower' }
-  /** With new variables, which are judged only once the finding has lasted. */
-  | { readonly of: 'variables' }
 
 /** The row of the table of blame that decides about a finding. */
 export function blameFor(
@@ -100,9 +97,8 @@ function analysisFacts(
   const untested = canRollBack && seen.of !== 'kept-version' ? 'untested' : 'untestable'
   return {
     signal,
-    change: seen.of === 'variables' ? 'variables' : 'release',
     oldVersion: seen.of === 'old-nodes-too' ? 'fails' : untested,
-    symptom: 'symptom' in seen ? seen.symptom : seen.of === 'variables' ? 'lasting' : 'present',
+    symptom: 'symptom' in seen ? seen.symptom : 'present',
     isOldVersionNoBetter: context.isOldVersionNoBetter === true,
     isGross: context.isGross === true,
     hasReturnedOnNewRoutes: context.hasReturnedOnNewRoutes === true,

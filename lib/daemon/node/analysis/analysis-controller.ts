@@ -50,8 +50,7 @@ import type { RollbackCheck } from '../../../core/rollout/analysis/rollback-chec
 import { precedentOf } from '../../../core/rollout/progress/pace.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
-import type { TrialOutcome } from '../../../core/variables/trial-analysis.ts'
-import type { Trial } from '../../../core/variables/trial.ts'
+import type { AppFacts, Trial } from '../../../core/variables/trial.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
@@ -328,15 +327,15 @@ export class AnalysisController {
    * Call it before each decision on variables, with the trial that is under way. Meanwhile the
    * traffic says nothing about the release, so its analysis and its baseline leave it out.
    */
-  async followTrial(trial: Trial | null, hasValues: boolean): Promise<TrialOutcome> {
-    if (!this.#isOpen) return 'passed'
+  async followTrial(trial: Trial | null, hasValues: boolean): Promise<AppFacts['analysis']> {
+    if (!this.#isOpen) return trial?.test ? 'works' : 'passed'
     const isWaiting = !hasValues && this.#sampler.isRecording
     const isRecording = trial === null || trial.previous === null || isWaiting
     if (isRecording !== this.#sampler.isRecording) {
       await this.#sampler.read()
       this.#sampler.isRecording = isRecording
     }
-    if (trial?.queue === 'in-doubt') return await this.#trials.followRevert(hasValues)
+    if (trial?.test) return await this.#trials.followPrevious(trial.release, hasValues)
     const settings = trial && this.#settings(trial.release)
     const isCompared = !isRecording && trial.phase === 'watching' && settings?.policy !== 'off'
     const previous = this.#deps.executor.state.pointer?.prev?.release
@@ -344,7 +343,7 @@ export class AnalysisController {
       isCompared && hasValues && settings !== null
         ? {
             id: trial.sinceMs,
-            queue: trial.queue,
+            wasIdle: trial.wasIdle,
             release: trial.release,
             previous,
             settings,

@@ -1,6 +1,6 @@
 import type { ReportedFailure } from '../../../core/records/failure-report.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
-import type { BlockingFinding } from '../../../core/rollout/analysis/analysis.ts'
+import type { Analysis, BlockingFinding } from '../../../core/rollout/analysis/analysis.ts'
 import { afterRollback } from '../../../core/rollout/analysis/attribution.ts'
 import {
   emptyCanary,
@@ -11,16 +11,20 @@ import {
 } from '../../../core/rollout/analysis/driver.ts'
 import { failingRoutes } from '../../../core/rollout/analysis/failing-routes.ts'
 import { quotedErrors } from '../../../core/rollout/analysis/finding.ts'
+import { addSamples, emptySample, type Sample } from '../../../core/rollout/analysis/sample.ts'
 import { analysisView } from '../../../core/rollout/analysis/view.ts'
 import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 import {
   beginTrialAnalysis,
+  failsMostRequests,
+  previousOutcome,
   trialOutcome,
   trialSettings,
+  trialWindowMs,
   variablesContext as context,
+  type PreviousOutcome,
   type TrialOutcome
 } from '../../../core/variables/trial-analysis.ts'
-import type { Trial } from '../../../core/variables/trial.ts'
 import type { NodePorts } from '../dependencies.ts'
 import { TrafficSampler } from './traffic-sampler.ts'
 import type { VerifyRunner } from './verify-runner.ts'
@@ -35,7 +39,8 @@ interface Subject {
   readonly settings: AnalysisSettings
   /** Whether the values must also pass the release's `verify` command. */
   readonly verifies: boolean
-  readonly queue?: Trial['queue']
+  /** A worker was idle with the previous values too, so its activity is not compared. */
+  readonly wasIdle?: boolean | undefined
 }
 
 /** Both processes run one release, so no other version's traffic is told apart. */
@@ -56,6 +61,8 @@ export class TrialAnalyser {
   readonly #traffic: TrafficPort
   readonly #verifier: VerifyRunner
   #running: Running | null = null
+  /** The requests with the previous values, after a failure that the analysis has not found. */
+  #previous: { sampler: TrafficSampler; recent: Sample; fails: boolean } | null = null
 
   constructor(ports: NodePorts, traffic: TrafficPort, verifier: VerifyRunner) {
     this.#verifier = verifier
@@ -69,44 +76,71 @@ export class TrialAnalyser {
 
   /** `subject` is null while there is nothing to compare. `past` yields the baseline. */
   async follow(subject: Subject | null, past: Canary): Promise<TrialOutcome> {
+    this.#previous = null
     if (subject === null) {
       this.close()
       return 'passed'
     }
     const running =
       this.#running?.attempt.id === subject.id ? this.#running : await this.#begin(subject, past)
-    return await this.#advance(running)
+    return await this.#advance(running, trialOutcome)
   }
 
-  /** After the outcome `idle`: `failed` if the workers are busy again with the previous values. */
-  async followRevert(hasValues: boolean): Promise<TrialOutcome> {
+  /** After a failure. `hasValues` once only the process with the previous values serves. */
+  async followPrevious(release: string, hasValues: boolean): Promise<PreviousOutcome> {
     const running = this.#running
-    if (running === null) return 'passed'
     if (!hasValues) return 'pending'
-    const { release, analysis } = running.attempt
-    if (analysis.state !== 'regressed') return await this.#advance(running)
+    if (!running?.attempt.analysis.signal) return await this.#followRequests(release)
+    const { analysis } = running.attempt
+    if (analysis.state !== 'regressed') return await this.#advance(running, previousOutcome)
     await running.sampler.read()
     const attempt = {
       ...running.attempt,
       previous: release,
       analysis: afterRollback(analysis, context)
     }
-    return await this.#advance({ ...running, attempt })
+    return await this.#advance({ ...running, attempt }, previousOutcome)
   }
 
-  async #advance(running: Running): Promise<TrialOutcome> {
+  async #followRequests(release: string): Promise<PreviousOutcome> {
+    this.#running = null
+    this.#verifier.follow(null)
+    this.#previous ??= { sampler: await this.#sample(release), recent: emptySample, fails: false }
+    const previous = this.#previous
+    if (previous.sampler.ageMs >= trialWindowMs) {
+      const { samples } = await previous.sampler.read()
+      const recent = addSamples(previous.recent, samples.get(release) ?? emptySample)
+      const fails = failsMostRequests(recent)
+      previous.recent = fails === null ? recent : emptySample
+      previous.fails = fails ?? previous.fails
+    }
+    return previous.fails ? 'fails' : 'works'
+  }
+
+  async #sample(release: string): Promise<TrafficSampler> {
+    const store = { canary: emptyCanary }
+    const sampler = new TrafficSampler(this.#ports.clock, this.#traffic, store, () => release)
+    sampler.isRecording = false
+    await sampler.read()
+    return sampler
+  }
+
+  async #advance<Outcome extends TrialOutcome | PreviousOutcome>(
+    running: Running,
+    outcomeOf: (analysis: Analysis) => Outcome
+  ): Promise<Outcome> {
     const { attempt, settings, sampler } = (this.#running = running)
-    const before = trialOutcome(attempt.analysis)
-    const result = this.#verifier.follow(before === 'pending' ? attempt : null)
-    if (before !== 'pending' || (result === null && sampler.ageMs < settings.windowMs))
-      return before
+    const before = outcomeOf(attempt.analysis)
+    const isOpen = before === 'pending' || before === 'fails'
+    const result = this.#verifier.follow(isOpen ? attempt : null)
+    if (!isOpen || (result === null && sampler.ageMs < settings.windowMs)) return before
     const next =
       result === null
         ? observeTraffic(attempt, { ...(await sampler.read()), context }, settings)
         : observeVerification(attempt, result, settings, context)
     this.#running = { ...running, attempt: next }
-    const outcome = trialOutcome(next.analysis)
-    if (outcome !== 'pending') {
+    const outcome = outcomeOf(next.analysis)
+    if (outcome !== before) {
       const { finding, text } = analysisView(next.release, next.analysis)
       this.#ports.log('variables-analysis', { result: outcome, text: finding ?? text })
       if (next.analysis.state === 'regressed') {
@@ -126,12 +160,9 @@ export class TrialAnalyser {
 
   async #begin({ id, release, previous, ...subject }: Subject, past: Canary): Promise<Running> {
     const settings = trialSettings(subject.settings)
-    const store = { canary: emptyCanary }
-    const sampler = new TrafficSampler(this.#ports.clock, this.#traffic, store, () => release)
-    sampler.isRecording = false
-    await sampler.read()
+    const sampler = await this.#sample(release)
     const others = previous === undefined ? [] : [previous]
-    const known = subject.queue === 'empty' ? { ...past, activities: [] } : past
+    const known = subject.wasIdle === true ? { ...past, activities: [] } : past
     const analysis = beginTrialAnalysis(known, [release, ...others], settings, subject.verifies)
     return { attempt: { release, previous: noOtherVersion, id, analysis }, settings, sampler }
   }

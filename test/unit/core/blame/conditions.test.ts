@@ -18,7 +18,6 @@ const ordinary: Facts = {
   hasWorked: 'nowhere',
   group: 'none',
   canRollBack: true,
-  change: 'release',
   oldVersion: 'untested',
   end: 'exit',
   lastError: 'own'
@@ -84,7 +83,6 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
 
   accepted: [[{ signal: 'error-lines', isWaived: false }, 'regression']],
   'lost-with-rollback': [[{ isRollback: false }, 'guess']],
-  'variables-regressed': [[{ change: 'release' }, 'regression']],
   'old-version-no-better': [[{ signal: 'requests', isOldVersionNoBetter: false }, 'regression']],
   'follower-readings': [[{ isUnconfirmedOnFollower: false }, 'regression']],
   'old-worker-running': [[{ hasOldWorker: false }, 'regression']],
@@ -112,7 +110,8 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
   ),
 
   'accepted-after-rollback': [[{ isWaived: false }, 'old-version-under-test']],
-  'variables-refused': [[{ isOfVariables: false }, 'second-attempt']],
+  'variables-refused': [[{ signal: 'process' }, 'second-attempt']],
+  'variables-failed-twice': [[{ isFirstAttempt: true }, 'old-version-under-test']],
   'attempt-after-boot': [[{ followsBoot: false }, 'second-attempt']],
   'only-new-fails': [
     [{ hasWorkedNowhere: false }, 'second-attempt'],
@@ -199,7 +198,7 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
   'named-destination': [[{ isNamed: false }, 'unexpected-destination']],
   'start-of-outage-fix': [[{ isOutageFix: false }, 'counted-start']],
   'starts-used-up': [[{ hasUsedStarts: false }, 'counted-start']],
-  'variables-of-first-install': [[{ isFirstInstall: false }, 'variables-failed']]
+  'broken-before-variables': [[{ wasBroken: false }, 'variables-failed']]
 }
 
 /** The near misses of a row for which `rows` give another answer than the listed one. */

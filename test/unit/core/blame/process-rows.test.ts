@@ -3,6 +3,7 @@ import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { attemptRows } from '../../../../lib/core/blame/attempt-rows.ts'
 import { egressOutcome } from '../../../support/host/egress-outcome.ts'
+import { nextAttempt, noAttempts } from '../../../../lib/core/blame/attempts.ts'
 import { processRows } from '../../../../lib/core/blame/process-rows.ts'
 import type { Decision } from '../../../../lib/core/blame/blame.ts'
 import * as otherRows from '../../../../lib/core/blame/other-rows.ts'
@@ -124,18 +125,19 @@ function countsMember(wasShutDown: boolean, failedForMs = 0): boolean {
 }
 
 /** What a trial of variables does when a worker crashes. */
-function tryVariables(changes: Partial<Trial>): string {
+function tryVariables(changes: Partial<Trial>, facts: object = {}): string {
   const set = { variables: [], changes: [] }
   const watch = { healthyMs: null, exitMs: 0, exits: 0, sinceMs: 0, phase: 'watching' } as const
   const trial = {
     ...watch,
+    ...nextAttempt(noAttempts),
     release: releaseB,
     tried: set,
     previous: set,
     judged: ['x'],
     ...changes
   }
-  const app = { handover: 'done', health: 'bad', worker: { name: 'jobs' }, exitMs: 0 }
+  const app = { handover: 'done', health: 'bad', worker: { name: 'jobs' }, exitMs: 0, ...facts }
   const input = {
     app,
     nowMs: 0,
@@ -149,6 +151,14 @@ function tryVariables(changes: Partial<Trial>): string {
   )
   return [state.trial?.phase, ...votes.map(({ result }) => result)].join(' ')
 }
+
+const works = { health: 'healthy', worker: undefined, analysis: 'works' }
+const tested = (hasFailed: boolean, sinceMs: number): Partial<Trial> => ({
+  phase: 'reverting',
+  healthyMs: -MINUTE,
+  sinceMs,
+  test: { cause: 'health', hasFailed }
+})
 
 const ignoresTraffic = ({ state, nowMs }: SimulatedHost): boolean => isTrafficExcused(state, nowMs)
 const fresh = (): SimulatedHost => installed(releaseA, { plan: exclusive })
@@ -267,8 +277,14 @@ type Scenario = readonly [row: string, expected: unknown, play: () => unknown]
 
 const scenarios: readonly Scenario[] = [
   ['broken-before-variables', 'watching', () => tryVariables({ brokenWorker: 'jobs' })],
-  ['variables-of-first-install', 'reverting', () => tryVariables({ previous: null })],
-  ['variables-failed', 'reverting failed', () => tryVariables({})],
+  ['variables-failed', 'reverting', () => tryVariables({})],
+  ['variables-refused', 'reverting failed', () => tryVariables(tested(false, 0), works)],
+  [
+    'variables-failed-twice',
+    'reverting failed',
+    () => tryVariables({ ...tested(true, 0), attempt: 2 })
+  ],
+  ['variables-not-retried', 'reverting failed', () => tryVariables(tested(true, -HOUR))],
   [
     'both-fail',
     'old',

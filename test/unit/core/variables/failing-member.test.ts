@@ -76,9 +76,17 @@ function voteWith(before: AppFacts['worker'], during: NonNullable<AppFacts['work
   const changes = [{ ...change, reports: [], position: 0 }]
   let state = installed
   for (let ms = nowMs; ms < nowMs + 120_000; ms += 1_000) {
-    const worker = state.trial === null ? before : during
+    const worker =
+      state.trial?.phase === 'watching' ? during : state.trial === null ? before : undefined
     const health = worker === undefined ? 'healthy' : worker.isCrashing ? 'bad' : 'starting'
-    const app = { ...failing, blocksGroup: false, health, ...(worker && { worker }) } as const
+    const analysis = state.trial?.test ? 'works' : 'passed'
+    const app = {
+      ...failing,
+      blocksGroup: false,
+      health,
+      analysis,
+      ...(worker && { worker })
+    } as const
     const facts = { nowMs: ms, changes, isComplete: true, own: {}, isServedElsewhere: true }
     const decision = decideVariables({ ...facts, app }, state)
     const vote = decision.votes.find(({ result }) => result !== 'trying')

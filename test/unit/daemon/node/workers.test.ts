@@ -168,10 +168,10 @@ async function tryValues(
     nowMs += SECOND
   ) {
     const { trial } = state
-    const analysis = await (trial?.queue === 'in-doubt'
-      ? analyser.followRevert(true)
+    const analysis = await (trial?.test
+      ? analyser.followPrevious(trial.release, true)
       : analyser.follow(
-          trial && { ...subject, id: trial.sinceMs, queue: trial.queue },
+          trial && { ...subject, id: trial.sinceMs, wasIdle: trial.wasIdle },
           store.canary
         ))
     if (analyser.question !== null && forcedValue !== undefined)

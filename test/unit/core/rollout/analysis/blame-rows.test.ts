@@ -20,7 +20,6 @@ import type { AnalysisContext } from '../../../../../lib/core/rollout/analysis/f
 import { emptySample, type Sample } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { trialOutcome } from '../../../../../lib/core/variables/trial-analysis.ts'
 import {
   AnalysedNode,
   defaultContext,
@@ -150,11 +149,6 @@ function usualAfterOutage(): string {
 const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   accepted: ['not-measured', () => stateAfter([busy, idle], { accepted: ['idle'] })],
   'lost-with-rollback': ['not-measured', () => stateAfter([busy, idle], { isRollback: true })],
-  'variables-regressed': ['failed', () => trialOutcome(after([busy, failing]).analysis)],
-  'variables-refused': [
-    'failed',
-    () => trialOutcome(after([busy, idle, idle, busy], { isOfVariables: true }).analysis)
-  ],
   'failure-returned': ['failed', () => stateAfter([busy, failing, busy, failing, busy])],
   'second-attempt': ['retrying', () => stateAfter([busy, failing, busy])],
   'empty-queue': ['retrying', () => stateAfter([busy, idle, idle, idle])],
