@@ -2,6 +2,7 @@
 import { analysisRows, guessedSignals, measuredSignals } from '../lib/core/blame/analysis-rows.ts'
 import { attemptRows } from '../lib/core/blame/attempt-rows.ts'
 import type { Decision, Fault } from '../lib/core/blame/blame.ts'
+import { cutOffRows } from '../lib/core/blame/cut-off-rows.ts'
 import { machineRows } from '../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../lib/core/blame/other-rows.ts'
 import { processRows } from '../lib/core/blame/process-rows.ts'
@@ -81,6 +82,8 @@ export function blamePage(describe: Describe): Row {
     ...section(missingRiseRows, 'MissingRiseFacts', describe),
     '### Several members with one symptom',
     ...section(turnRows, 'TurnFacts', describe),
+    '### A node that has lost all peers',
+    ...section(cutOffRows, 'CutOffFacts', describe),
     '## After going back',
     'One procedure follows `test-previous`, whatever the symptom was. The check that found the symptom watches the previous version, and these rows say what follows. An attempt counts towards the limit of five, unless `migration-or-outage` or a command of a person ends it.',
     ...section(attemptRows, 'AttemptFacts', describe),

@@ -287,6 +287,7 @@ function blame(path: string): Row {
     'analysis',
     'standstill',
     'turn',
+    'cut-off',
     'attempt',
     'release-command',
     'other'

@@ -19,8 +19,12 @@ export const measuredSignals = [
 /** Signals that an intended change can also cause. `failure-words` are in any other line. */
 export const guessedSignals = ['idle', 'failure-words', 'resources'] as const
 
-/** `new-paths` are server errors on paths that have never worked: a broken new page, or a crawler. */
-export type BlameSignal = (typeof measuredSignals | typeof guessedSignals)[number] | 'new-paths'
+/** `new-paths` are server errors on paths that have never worked: a broken new page, or a crawler.
+ * `cut-off`: the node has lost its peers, for which `cut-off-rows.ts` decides about a test. */
+export type BlameSignal =
+  | (typeof measuredSignals | typeof guessedSignals)[number]
+  | 'new-paths'
+  | 'cut-off'
 
 /** `analysisFacts` in `rollout/analysis/finding.ts` computes them. */
 export interface AnalysisFacts {

@@ -69,6 +69,15 @@ const whenOldVersionWorks: readonly AttemptRow[] = [
     explanation:
       'The release failed just after a boot, when a service may be late, so it gets another attempt.'
   },
+  // Whoever controls a link can cause this.
+  {
+    name: 'cut-off-returned',
+    when: { signal: 'cut-off', oldVersion: 'works', isRepeat: true },
+    action: 'roll-back',
+    fault: 'host',
+    explanation:
+      'The node lost all peers at two attempts, and reached them with the previous version, so it stays on that version, blocks the rollout and asks the signers.'
+  },
   {
     name: 'failure-returned',
     when: { oldVersion: 'works', isRepeat: true },
@@ -125,6 +134,15 @@ const bySymptom: readonly AttemptRow[] = [
     fault: 'release',
     explanation:
       'The app has not recovered with the previous variables in time, or a later change is waiting, so the node refuses the new ones.'
+  },
+  {
+    name: 'cut-off-on-both',
+    when: { signal: 'cut-off', oldVersion: 'fails' },
+    action: 'retry',
+    fault: 'outage',
+    counting: 'no-attempt',
+    explanation:
+      'The node reaches no peer with the previous version either, so it returns to the release and does not repeat the test.'
   },
   {
     name: 'standstill-ended-late',

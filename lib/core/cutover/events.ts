@@ -228,7 +228,7 @@ type AnalysisAction =
   /** Record the result for a release that has been rolled back. */
   | {
       readonly action: 'quarantine'
-      readonly reason: 'regression' | 'inconclusive'
+      readonly reason: 'regression' | 'inconclusive' | 'cut-off'
       /** Whether the fleet has completed the release, which the rollbacks have erased here. */
       readonly isCompleted?: boolean
     }

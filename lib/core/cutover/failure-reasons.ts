@@ -51,6 +51,11 @@ const REASONS = {
   'host-lost': ['host', 'the machine went down'],
   'slow-host': ['host', 'it failed, and this machine was too slow to check whether it is at fault'],
   inconclusive: ['host', 'both versions measured worse than the baseline'],
+  'cut-off': [
+    'host',
+    'it lost all peers at two attempts, and the previous version reached them',
+    'NO_PEERS'
+  ],
   halted: ['fleet', 'the fleet halted it', 'HALTED'],
   aborted: ['fleet', 'its signers aborted it', 'HALTED'],
   floor: ['fleet', 'it is below a version floor'],

@@ -94,7 +94,7 @@ function retryDelayMs(
   { why, code, isCompleted, isFirstInstall = false }: Failure,
   tries: number
 ): number | undefined {
-  if (why === 'fleet' || code === 'operator') return undefined
+  if (why === 'fleet' || code === 'operator' || code === 'cut-off') return undefined
   if (isFirstInstall && !isLasting(code)) return backoffMs(tries, firstInstallBackoff)
   if (why === 'own') {
     // A completion that preceded the failure grants its one retry only after a delay.

@@ -46,3 +46,8 @@ function mainStatus(slot: Slot, recoveredMs: number | null): VersionHealth['stat
   const hasCrashed = status === 'starting' && exits.some((ms) => ms > (recoveredMs ?? -Infinity))
   return hasCrashed ? 'crashing' : 'starting'
 }
+
+/** During a rollback, the pointer names the previous release while the failing one still serves. */
+export function servingRelease({ slots, routed, pointer }: CutoverState): string {
+  return (routed && slots[routed]?.release) ?? pointer?.release ?? ''
+}

@@ -60,6 +60,11 @@ export function asksAbout(node: NodeFacts, release: string): boolean {
   return node.release === release && !isLeaving && node.faults?.finding?.state === 'question'
 }
 
+/** Whether the node has given the release up, because it lost all peers with it twice. */
+export function wasCutOffBy({ state, reason, target }: NodeFacts, release: string): boolean {
+  return state === 'failed' && reason?.code === 'NO_PEERS' && target === release
+}
+
 /** Whether the node has left the release, or cannot run it, without having blamed it. */
 export function awaitsAttempt(node: NodeFacts, release: string): boolean {
   const { regression, unexplained, outage, diagnosis, command, app } = node.faults ?? {}

@@ -8,7 +8,7 @@ import { commandProblem } from './command-problem.ts'
 import { leftConverted } from './conversion-problem.ts'
 import { egressProblem } from './egress-problem.ts'
 import { errorRates, isOnlyOutputWorse } from './error-rates.ts'
-import { asksAbout, blamesTarget, graceMs, type NodeFacts } from './facts.ts'
+import { asksAbout, blamesTarget, graceMs, wasCutOffBy, type NodeFacts } from './facts.ts'
 import {
   describeVariables,
   describeDisk,
@@ -291,7 +291,7 @@ function failure(subject: Subject): Finding | null {
   const { figure, text } = errorRates(node, release)
   const route = describeRoute(comparedRoute(node, release))
   const details = withDetails(reason === null ? '' : describeReason(reason), text, route)
-  const isHostFault = reason?.kind === 'host-fault'
+  const isHostFault = reason?.kind === 'host-fault' && !wasCutOffBy(node, release)
   const mayAbort = outcome === 'halted' || (outcome === null && !isHostFault)
   const isConverted = isRunning && isConversion(channel, release)
   const failedFirst = (isStuck && node.faults?.unexplained?.release) || release

@@ -1,7 +1,7 @@
 /** The cases in which a rollout does not complete unless a person acts. The first that applies counts. */
 import { SECOND } from '../base/units.ts'
 import { isBusy } from '../cutover/guard/wait-text.ts'
-import { asksAbout, blamesTarget, graceMs, type NodeFacts } from './facts.ts'
+import { asksAbout, blamesTarget, graceMs, wasCutOffBy, type NodeFacts } from './facts.ts'
 import { worksAgain } from './observation.ts'
 import {
   awaitedRetry,
@@ -36,6 +36,7 @@ export function findNeed(facts: OutlookFacts): Need | null {
     suspension(facts) ??
     openFailures(facts) ??
     brokenRollback(facts) ??
+    cutOff(facts) ??
     finding(facts) ??
     approval(facts)
   if (held !== null || facts.isPlanned) return held
@@ -166,6 +167,15 @@ function brokenRollback(facts: OutlookFacts): Need | null {
   })
   const text = `it measures worse on ${names}, and no further node installs it`
   return { cause: 'question', text, remedies: [...first.remedies, goOn] }
+}
+
+/** Whoever controls a node's link could cause the same, so the fleet does not halt by itself. */
+function cutOff(facts: OutlookFacts): Need | null {
+  const nodes = facts.nodes.filter((node) => wasCutOffBy(node, facts.release))
+  if (nodes.length === 0 || !waitOfKind(facts.view.waits, 'finding')) return null
+  const text = `${namesOf(nodes)} lost all peers with it twice, and only a person can tell whether it is the cause`
+  const remedies = [abort(facts), inspectFailure(facts), widen(facts, 'if the link was at fault')]
+  return { cause: 'question', text, remedies }
 }
 
 /** A node keeps the release, but does not pass it. Without such a problem, a check is only pending. */

@@ -133,16 +133,17 @@ export interface NodeDeps {
     | 'coverage'
     | 'clockSkewMs'
     | 'search'
-  > & {
-    readonly status?: {
-      readonly table: Pick<
-        StatusTable,
-        'nameOf' | 'holdOf' | 'versionOf' | 'list' | 'responsibilities' | 'countFollowers'
-      >
-      /** Publishes this node's status if it has changed. */
-      refresh?(): void
+  > &
+    Partial<Pick<GossipNetwork, 'contact' | 'reconnect'>> & {
+      readonly status?: {
+        readonly table: Pick<
+          StatusTable,
+          'nameOf' | 'holdOf' | 'versionOf' | 'list' | 'responsibilities' | 'countFollowers'
+        >
+        /** Publishes this node's status if it has changed. */
+        refresh?(): void
+      }
     }
-  }
 }
 
 /** The node's identity and configuration. */

@@ -313,7 +313,7 @@ function faultState(
         : describeFailureReason(entry.reason ?? entry.why) + finding
   if (entry.reason === 'operator') return { state: 'held', reason: statusReason('operator', text) }
   const isHostFault = entry.why === 'host'
-  const cause = isHostFault ? sentences.hostFault + text : text
+  const cause = isHostFault && entry.reason !== 'cut-off' ? sentences.hostFault + text : text
   const facts: ReasonFacts = {
     kind: isHostFault ? 'host-fault' : 'general',
     findingKind: isRegression ? analysis.findingKind : undefined

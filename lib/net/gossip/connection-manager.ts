@@ -171,7 +171,12 @@ export class ConnectionManager {
   accept(stream: Connection, { tcpHost }: { readonly tcpHost?: string } = {}): void {
     const { clock, network, log } = this.#context
     const { guest } = this.#options
-    const onError = ({ message }: Error): void => log('gossip-connection', { error: message })
+    const onError = ({ message, code }: NodeJS.ErrnoException): void => {
+      const peer = this.#links.get(stream)?.peer
+      // Over UDP only the peer itself can reset a connection, and that can overtake its BYE.
+      if (code === 'ECONNRESET' && peer?.isTcp === false) peer.byeReason ??= BYE.leaving
+      log('gossip-connection', { error: message })
+    }
     if (guest && (this.#closed || this.#links.has(stream))) return
     stream.on('error', onError)
     if (!guest && !this.#mayKeep(stream, tcpHost !== undefined)) return stream.destroy()
@@ -288,8 +293,8 @@ export class ConnectionManager {
   }
 
   /** Disconnects peers that know this node by a swarm key it is giving up. */
-  leave(peers: readonly Peer[]): void {
-    for (const peer of peers) this.#disconnect(peer, BYE.leaving, 0)
+  leave(peers: readonly Peer[], reason: number = BYE.leaving): void {
+    for (const peer of peers) this.#disconnect(peer, reason, 0)
   }
 
   /** Checks all memberships again, and in a members-only network cuts off whoever has lost access. */
@@ -550,6 +555,7 @@ export class ConnectionManager {
   #onBye(peer: Peer, bytes: Bytes): void {
     const bye = decodeBye(bytes)
     const { reason, low, high } = bye
+    peer.byeReason = reason
     this.#context.log('gossip-bye', { peer: peer.label, reason, low, high })
     const cause = explainRefusal(reason)
     if (cause !== null) this.#refusal = { cause, atMs: this.#context.clock.steadyMs() }

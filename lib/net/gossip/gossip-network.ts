@@ -20,6 +20,8 @@ import { Resource } from '../../core/base/resource.ts'
 import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
 import { wireVersions } from '../../core/records/frames/version-exchange.ts'
 import { keyPairFromSeed, type KeyPair } from '../../core/trust/keys.ts'
+import type { Contact } from '../../core/rollout/analysis/cut-off.ts'
+import { BYE } from '../../core/records/frames/connection.ts'
 import type { SetRef } from '../../core/records/frames/set-ref.ts'
 import { splitPeers } from '../../core/records/authority/invite-addresses.ts'
 import {
@@ -37,6 +39,7 @@ import { dispatchFrame, type FrameHandlers } from './frame-dispatch.ts'
 import { TimerGroup } from './timer-group.ts'
 import { TokenBucket } from '../../core/base/token-bucket.ts'
 import { ConnectionManager } from './connection-manager.ts'
+import { ContactTracker } from './contact-tracker.ts'
 import { LookupRetry, SwarmMaintenance } from './discovery/swarm-maintenance.ts'
 import { noPeerStore, PeerCache } from './discovery/peer-cache.ts'
 import type { Peer } from './peer.ts'
@@ -104,6 +107,7 @@ export class GossipNetwork extends Resource {
   readonly #savePort: () => void
   readonly #usualLosses: TokenBucket
   readonly #timers: TimerGroup
+  readonly #contact = new ContactTracker(() => this.#context.clock.steadyMs())
   readonly #streamListeners = new Set<StreamListener>()
   readonly #listeners = new Set<(change: GossipChange) => void>()
 
@@ -266,6 +270,20 @@ export class GossipNetwork extends Resource {
 
   reachesDht(): boolean | null | undefined {
     return this.#swarm.reachesDht?.()
+  }
+
+  contact(): Contact {
+    return this.#contact.read(this.peers().some(({ ready }) => ready) || this.reachesDht() === true)
+  }
+
+  /** Without a peer, looks for one now instead of after the growing pauses. */
+  reconnect(): void {
+    if (this.peers().length === 0) this.#maintenance.reconnect()
+  }
+
+  /** Call it before `close`, if this machine is about to return. */
+  announcePause(): void {
+    this.#connections.leave(this.#connections.peers, BYE.pausing)
   }
 
   /** Null if a peer is connected, or the attempts so far show no cause. */
@@ -535,6 +553,7 @@ export class GossipNetwork extends Resource {
 
   #onPeerLeft(peer: Peer): void {
     for (const handler of [...Object.values(this.#handlers), this.#peerCache]) handler.left(peer)
+    this.#contact.peerLeft(peer.byeReason)
     this.#lookups.peerLeft()
     this.#lan.peerLeft()
     if (peer.outbound) this.#leaveSharedKey()

@@ -57,6 +57,8 @@ export class Peer {
   /** The release the peer last reported. `verdict` classifies it. */
   running: Running | null = null
   verdict: PeerVerdict = 'none'
+  /** The reason in the BYE that either side has sent, if one has. */
+  byeReason: number | null = null
   /** The peer's protocol versions are all below the minimum in the trust. */
   isOutdated = false
   /** The trust version and authority digest the peer last reported. */
@@ -156,6 +158,7 @@ export class Peer {
 
   /** Sends BYE with a reason and a retry delay. */
   bye(reason: number, retryAfterS: number, versions: { low: number; high: number }): void {
+    this.byeReason = reason
     this.send(FRAME.bye, encodeBye({ reason, retryAfterS, ...versions }))
   }
 

@@ -34,6 +34,7 @@ export interface SeedingTask {
   run(signal: AbortSignal): Promise<void>
 }
 
+const flushMs = 10
 const CHECK_MS = 250
 
 /**
@@ -230,12 +231,23 @@ export class PeerSession {
     await saveLastNetwork(this.publisher, last).catch(inBackground)
   }
 
+  /** The home's seeder leaves whenever a command needs the store. Nodes must not take that for a goodbye. */
+  async #announcePause(): Promise<void> {
+    const returns = this.isSeeder
+      ? !this.#closing.signal.aborted
+      : this.#storeLock !== null && (await readSeederRecord(this.publisher)) !== null
+    if (!returns) return
+    this.peer.gossip?.announcePause()
+    await sleep(this.publisher.clock, flushMs)
+  }
+
   async #disconnect(): Promise<void> {
     try {
       await this.#stopTask?.()
       await this.#rememberNetwork()
       const connected = this.peer.gossip?.peers() ?? []
       if (this.peer.gossip !== null) this.#lastCause = this.peer.gossip.whyNoPeers()
+      if (connected.length > 0) await this.#announcePause()
       await this.peer.disconnect()
       if (connected.length > 0)
         await saveReachedPeers(this.publisher, this.network?.peers ?? [], connected).catch(

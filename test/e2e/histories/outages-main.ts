@@ -1,10 +1,11 @@
 /**
  * Plays many outages of a service:
- * `npm run suite -- outages [--runs N] [--from SEED] [--bad | --gross | --incidents | --machines | --proof | --words | --events] [--trace] [--hashes]`.
+ * `npm run suite -- outages [--runs N] [--from SEED] [--bad | --gross | --cut-off | --incidents | --machines | --proof | --words | --events] [--trace] [--hashes]`.
  */
 import { parseArgs } from 'node:util'
 import { playRandomEvents } from '../../support/core/cutover/random-events.ts'
 import { drawGrossHistory, playGross } from '../../support/histories/gross-history.ts'
+import { drawCutOffHistory, playCutOff } from '../../support/histories/cut-off-history.ts'
 import { drawIncidentHistory, playIncident } from '../../support/histories/incident-history.ts'
 import { drawMachineHistory, playMachine } from '../../support/histories/machine-history.ts'
 import { drawOutageHistory, playOutage } from '../../support/histories/outage-history.ts'
@@ -20,6 +21,7 @@ const { values } = parseArgs({
     bad: { type: 'boolean', default: false },
     gross: { type: 'boolean', default: false },
     incidents: { type: 'boolean', default: false },
+    'cut-off': { type: 'boolean', default: false },
     machines: { type: 'boolean', default: false },
     proof: { type: 'boolean', default: false },
     words: { type: 'boolean', default: false },
@@ -35,6 +37,7 @@ const hashOf = values.hashes ? hashDecisions() : null
 async function play(seed: number): Promise<{ violation: string | null; trace: readonly string[] }> {
   if (values.gross) return await playGross(drawGrossHistory(seed))
   if (values.incidents) return await playIncident(drawIncidentHistory(seed))
+  if (values['cut-off']) return await playCutOff(drawCutOffHistory(seed))
   if (values.machines) return await playMachine(drawMachineHistory(seed))
   if (values.proof) return await playProof(drawProofHistory(seed))
   if (values.words) return await playWords(drawWordsHistory(seed), { logsScreens: values.trace })
@@ -58,6 +61,7 @@ for (let seed = first; seed < first + runs; seed++) {
 }
 const hasIncidents =
   values.gross || values.incidents || values.machines || values.proof || values.words
-const kind = hasIncidents ? 'incidents' : values.events ? 'runs' : `${quality} releases`
+const kind =
+  hasIncidents || values['cut-off'] ? 'incidents' : values.events ? 'runs' : `${quality} releases`
 print(`${wrong} of ${runs} ${kind} ended wrongly`)
 process.exitCode = wrong === 0 && runs > 0 ? 0 : 1

@@ -1,4 +1,4 @@
-/** Faults in what a node does when its machine goes down. */
+/** Faults in what a node does when its machine goes down, or loses its link. */
 import type { Mutant } from './mutant.ts'
 
 const stops = 'core/cutover/edges/unclean-stops.js'
@@ -9,6 +9,21 @@ export const machineMutants: Readonly<Record<string, Mutant>> = {
     description: 'a trial keeps its deadline over a reboot',
     edits: [['core/cutover/recover.js', 'Math.ceil(nowMs + leftMs)', 'op.deadline']],
     search: 'machines'
+  },
+  'stays-cut-off': {
+    description: 'a node that its release has cut off never tests the old version',
+    edits: [['core/blame/cut-off-rows.js', 'isLasting: true', 'isLasting: []']],
+    search: 'cut-off'
+  },
+  'cut-off-halts': {
+    description: 'whoever controls the link of one node can fail a release for all',
+    edits: [['core/blame/attempt-rows.js', "signal: 'cut-off', oldVersion: 'works'", 'signal: []']],
+    search: 'cut-off'
+  },
+  'cut-off-test-repeats': {
+    description: 'a node whose link is down keeps switching between both versions',
+    edits: [['core/blame/cut-off-rows.js', 'wasCutOffOnBoth: true', 'wasCutOffOnBoth: []']],
+    search: 'cut-off'
   },
   'reboot-loop': {
     description: 'a machine that keeps going down never tests the old version',

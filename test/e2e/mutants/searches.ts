@@ -6,6 +6,7 @@ import { playWorker } from '../../support/core/workers.ts'
 import { playOrdersAlone } from '../../support/host/orders-history.ts'
 import { playAnalysis } from '../../support/histories/analysis-history.ts'
 import { drawBusyHistory } from '../../support/histories/busy-history.ts'
+import { drawCutOffHistory, playCutOff } from '../../support/histories/cut-off-history.ts'
 import { playFollowerSpread } from '../../support/histories/follower-spread-history.ts'
 import { drawFormatHistory } from '../../support/histories/format-history.ts'
 import { playFormats } from '../../support/histories/format-world.ts'
@@ -33,6 +34,7 @@ export const searches = {
   busy: async (seed: number) => (await play(drawBusyHistory(seed))).violation?.message ?? null,
   clients: async (seed: number) => playClients(seed).violation,
   'client-outages': async (seed: number) => playOutages(seed).violation,
+  'cut-off': async (seed: number) => (await playCutOff(drawCutOffHistory(seed))).violation,
   delays: async (seed: number) => playDelays(seed),
   estimates: async (seed: number) => {
     const fleets = Object.values(slowFleets)

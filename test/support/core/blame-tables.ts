@@ -1,6 +1,7 @@
 /** All parts of the table of blame, and the relations between their rows. */
 import { analysisRows } from '../../../lib/core/blame/analysis-rows.ts'
 import { attemptRows } from '../../../lib/core/blame/attempt-rows.ts'
+import { cutOffRows } from '../../../lib/core/blame/cut-off-rows.ts'
 import { machineRows } from '../../../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../../../lib/core/blame/other-rows.ts'
 import { processRows } from '../../../lib/core/blame/process-rows.ts'
@@ -20,6 +21,7 @@ export const tables: readonly (readonly Row[])[] = [
   analysisRows,
   standstillRows,
   attemptRows,
+  cutOffRows,
   turnRows,
   missingRiseRows,
   releaseCommandRows,

@@ -13,6 +13,9 @@ import { Pool } from '../../../lib/core/evidence/pool.ts'
 import { decodeEvidence } from '../../../lib/core/records/evidence/envelope.ts'
 import type { Evidence } from '../../../lib/core/records/evidence/types.ts'
 import { cached } from '../../../lib/core/base/once.ts'
+import { BYE } from '../../../lib/core/records/frames/connection.ts'
+import type { Contact } from '../../../lib/core/rollout/analysis/cut-off.ts'
+import { ContactTracker } from '../../../lib/net/gossip/contact-tracker.ts'
 import { scaleInterval } from '../../../lib/net/gossip/context.ts'
 import { gossipSettleMs } from '../../../lib/net/replica/network.ts'
 import type { SyncRound } from '../../../lib/net/gossip/evidence/anti-entropy.ts'
@@ -49,6 +52,8 @@ export class Network {
   readonly hosts: Host[] = []
   /** While positive, timers fire only at multiples of it, so that days pass quickly. */
   gridMs = 0
+  /** The DHT answers every machine that is not cut off. */
+  hasDht = true
 
   readonly founded: typeof founded
   readonly isStar: boolean
@@ -129,6 +134,8 @@ export class Host {
   side = 0
   /** It runs, but has no connection. */
   isCutOff = false
+  /** Its peers hear of it when it stops. */
+  saysGoodbye = false
   sharesStatus = true
   process: Process | null = null
   key: Bytes | null = null
@@ -210,6 +217,7 @@ export class Process {
   }
   isAlive = true
   readonly #listeners = new Set<(change: 'peers' | 'evidence') => void>()
+  readonly #contact = new ContactTracker(() => this.clock.steadyMs())
   #rounds: SyncRound[] = []
   #version = 0
 
@@ -252,7 +260,13 @@ export class Process {
 
   disconnect(host: Host): void {
     this.links.delete(host)
+    this.#contact.peerLeft(host.saysGoodbye && !this.host.isCutOff ? BYE.leaving : null)
     this.#emit('peers')
+  }
+
+  contact(): Contact {
+    const { network, isCutOff } = this.host
+    return this.#contact.read(this.links.size > 0 || (network.hasDht && !isCutOff))
   }
 
   publish(wire: Bytes): OfferResult {

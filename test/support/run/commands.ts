@@ -35,6 +35,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
       '--incidents',
       '--proof --runs 300',
       '--machines --runs 300',
+      '--cut-off --runs 200',
       '--words'
     ],
     short: '--runs 1',

@@ -86,7 +86,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   rows.push(...namedRows('eras', eras))
   rows.push(['trust', trustLine(view, nowMs)])
   if (view.trust !== null) rows.push(['freshness', freshnessLine(view)])
-  rows.push(['peers', String(view.peers)])
+  rows.push(['peers', peersText(view)])
   if (view.behind) rows.push(['behind', formatNewerRelease(view.behind, view)])
   if (view.slot !== null) rows.push(['slot', slotLine(view.slot)])
   if (view.slot?.exposed === true)
@@ -105,6 +105,12 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
   for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code, view)}`])
   return [...rows, ...failureRows(view.failures?.filter((one) => !isOvercome(view, one)))]
+}
+
+function peersText({ peers, whyNoPeers }: NodeStatus): string {
+  if (peers > 0) return String(peers)
+  const cause = whyNoPeers ? `: ${escapeText(whyNoPeers.text)}` : ''
+  return `0, so no peer can tell this node of a release or an abort${cause}`
 }
 
 function levelRows(view: NodeStatus): Row[] {

@@ -7,8 +7,8 @@ import { blob, fixed, key, u16, u8, uint, within } from '../codec/primitives.ts'
 /** Peer keys in one PX. */
 export const exchangeMax = 16
 
-/** Why a channel ends. */
-export const BYE = { full: 0, version: 1, banned: 2, leaving: 3, members: 4 } as const
+/** Why a channel ends. `pausing`: a seeder is about to return. */
+export const BYE = { full: 0, version: 1, banned: 2, leaving: 3, members: 4, pausing: 5 } as const
 
 const data = within(u16, { min: 1 })
 const exchange = inOrder(exchangeMax, key)

@@ -95,6 +95,20 @@ export interface EarlierRegression {
   readonly wasOnOldRoutes: boolean
 }
 
+export const cutOffSignal = 'cut-off'
+
+/** What is known about a loss of all peers. It lasts over the attempts of a release. */
+export interface CutOffCheck {
+  /** Whether the node has reached anybody in the last test of the old version. */
+  readonly oldVersion: 'untested' | 'works' | 'fails'
+  /** How long the release has been without any peer; null unless that can lead to a test. */
+  readonly lostMs: number | null
+  /** The release's age at the loss that led to the last test. */
+  readonly ageMs: number
+  /** How much longer the version that serves must stay connected. */
+  readonly proveMs: number
+}
+
 export interface Analysis extends Precedent, Attempts {
   readonly state: AnalysisState
   readonly method: 'baseline' | 'split'
@@ -152,6 +166,8 @@ export interface Analysis extends Precedent, Attempts {
   readonly verification: Verification | null
   /** Null unless `ota.json` has `verify.peer` or a reading with `bad`. */
   readonly declared: DeclaredChecks | null
+  /** Absent unless the node has lost all peers. */
+  readonly cutOff?: CutOffCheck | undefined
 }
 
 /** What each version did in about `windowMs`. */

@@ -9,6 +9,7 @@ import { countedAttempts, nextAttempt, noAttempts } from '../../blame/attempts.t
 import { unmatchedRoute } from '../../records/measurement.ts'
 import {
   asksAboutRegression,
+  cutOffSignal,
   endedChecks,
   hasPassed,
   holdOf,
@@ -313,7 +314,7 @@ function withoutIgnoredSignals(
 
 function runChecks(attempt: Attempt, window: JudgedWindow, settings: AnalysisSettings): Attempt {
   const intervalMs = nextWindowMs(attempt.analysis, settings)
-  if (intervalMs === null) return attempt
+  if (intervalMs === null || attempt.analysis.signal === cutOffSignal) return attempt
   const old = window.samples.get(attempt.previous) ?? emptySample
   const sample = window.samples.get(attempt.release) ?? emptySample
   // A stalled daemon must not use up the period in a few windows.
@@ -531,6 +532,7 @@ export function beginAnalysis(
     wasUnanswered: retried !== null && retried.confirmations > 0 && retried.wasUnanswered,
     activity:
       retried?.signal === activitySignal ? retriedActivity(retried) : (start.activity ?? null),
+    ...(retried?.cutOff && { cutOff: retried.cutOff }),
     coverage: noCoverage,
     declared: start.declared ?? null,
     verification: start.verifies === true ? beginVerification(retried) : null

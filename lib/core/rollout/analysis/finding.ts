@@ -9,7 +9,7 @@ import {
 import type { AttemptFacts } from '../../blame/attempt-rows.ts'
 import { findRow } from '../../blame/blame.ts'
 import type { QuotedErrors } from '../../records/measurement.ts'
-import { holdOf, type Analysis } from './analysis.ts'
+import { cutOffSignal, holdOf, type Analysis } from './analysis.ts'
 import { peerSignal } from './declared/checks.ts'
 import { describeOutputRise, outputSignal, outputSignals } from './error-output.ts'
 import { activitySignal } from './idle-workers.ts'
@@ -46,6 +46,7 @@ export interface AnalysisContext
 /** The kind of the regression that an analysis has found. */
 export function blameSignalOf({ signal, outputs: [output] }: Analysis): BlameSignal {
   if (signal === verifySignal) return 'verify'
+  if (signal === cutOffSignal) return 'cut-off'
   if (signal === peerSignal) return 'peer-test'
   if (signal === activitySignal) return 'idle'
   if (signal === outputSignal) return outputSignals[output?.kind ?? 'errors']

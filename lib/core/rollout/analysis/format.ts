@@ -175,6 +175,13 @@ const question = json.struct({
   limitMs: json.nullable(json.number)
 })
 
+const cutOff = json.struct({
+  oldVersion: json.oneOf('untested', 'works', 'fails'),
+  lostMs: json.nullable(json.number),
+  ageMs: json.number,
+  proveMs: json.number
+})
+
 const regression = json.struct({
   signal: json.string,
   route: json.nullable(json.string),
@@ -262,6 +269,7 @@ const storedAnalysis = json.object<StoredAnalysis>({
   activity: ['activity', json.withDefault(json.nullable(activityCheck), null)],
   coverage: ['coverage', json.withDefault(coverage, noCoverage)],
   declared: ['declared', json.withDefault(json.nullable(declaredFormat), null)],
+  cutOff: ['cutOff', json.optional(cutOff)],
   verification: ['verification', json.withDefault(json.nullable(verification), null)]
 })
 

@@ -3,7 +3,7 @@ import { MINUTE } from '../../base/units.ts'
 import { findRow } from '../../blame/blame.ts'
 import { turnRows, type TurnFacts, type TurnRow } from '../../blame/turn-rows.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
-import { hasPassed, type Analysis } from './analysis.ts'
+import { cutOffSignal, hasPassed, type Analysis } from './analysis.ts'
 import { isFailingGrossly } from './gross-failure.ts'
 
 /**
@@ -65,6 +65,8 @@ export function stepOf(
   isRetryDue: boolean
 ): Step | null {
   const { state, confirmations, attempt, waitedMs, question, ageMs } = analysis
+  // A node without peers takes no turns, and its test says nothing about their symptoms.
+  if (analysis.signal === cutOffSignal) return null
   const isFailing = isFailingGrossly(analysis, settings)
   if (waitedMs !== null && (state === 'measuring' || hasPassed(analysis))) return 'waiting'
   if (hasPassed(analysis)) {

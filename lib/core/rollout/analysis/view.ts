@@ -3,6 +3,7 @@ import { formatDuration } from '../../base/quantities.ts'
 import { unmatchedRoute, type RouteCounts } from '../../records/measurement.ts'
 import {
   asksAboutRegression,
+  cutOffSignal,
   holdOf,
   type Analysis,
   type BlockingFinding,
@@ -45,7 +46,9 @@ export function analysisView(
   const shown = isNewPath ? 'errors' : (signal ?? 'traffic')
   const name = describeSignal(shown, route, referenceOf(analysis), analysis.canary)
   const regression = (where: string): string =>
-    `${sentences.regression}${name}${route === null ? '' : ` on ${where}`}${figures}`
+    signal === cutOffSignal
+      ? 'loss of all peers'
+      : `${sentences.regression}${name}${route === null ? '' : ` on ${where}`}${figures}`
   const gaps = signal === null ? declaredGaps(declared).join(', ') : ''
   const cause = state === 'not-measured' ? gaps || (unmeasured ?? lackOfData(analysis)) : null
   const summary = failed
@@ -54,6 +57,7 @@ export function analysisView(
   const text = [
     isAsking ? `blocks the rollout${route === null ? '' : ` because of ${route}`}` : summary,
     ...(signal === null && verification ? [verifyNotes[verification.result]] : []),
+    ...(signal === null && typeof analysis.cutOff?.lostMs === 'number' ? [cutOffNote] : []),
     ...(signal === null ? declaredNotes(declared) : []),
     ...(gaps === '' || gaps === cause ? [] : [gaps]),
     ...(hold === null ? [] : [analysis.question ? describeQuestion(analysis.question) : hold]),
@@ -107,10 +111,12 @@ function stateText(analysis: Analysis, regression: string, unmeasured: string | 
     passed: passedText(analysis),
     'not-measured': `not measured: ${unmeasured ?? ''}`,
     failed: `failed: ${['lasting ', ''][confirmations] ?? 'repeated '}${regression}`,
-    inconclusive: `inconclusive after ${attempt} attempts: ${regression}`
+    inconclusive: `${analysis.signal === cutOffSignal ? 'failed on this node' : 'inconclusive'} after ${attempt} attempts: ${regression}`
   }
   return texts[state]
 }
+
+const cutOffNote = 'all peers are lost, and the node tests the previous version if none returns'
 
 const verifyNotes = {
   pending: 'waiting for verify.run',

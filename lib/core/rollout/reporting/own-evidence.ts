@@ -231,8 +231,7 @@ function canaryOutcome(
   const { upgrade } = context.input.node
   const { facts } = context
   const isCounted = upgrade?.state === 'failed' && toHex(upgrade.release) === facts.hex
-  const isStill =
-    context.input.node.analysis?.hasStandstill === true && isHolding(context, enrolled)
+  const isStill = context.input.node.analysis?.blocksAtOnce === true && isHolding(context, enrolled)
   const isBlocking =
     isStill || egressQuestion(context) !== null || blocksForFailure(context, run, enrolled)
   const hold = !isCounted && isBlocking ? holdReport(enrolled) : null

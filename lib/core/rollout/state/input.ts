@@ -180,8 +180,8 @@ export interface NodeFacts {
     readonly hold?: string | null
     /** A reading that rises on other members can show nothing here, so a success vouches for no other. */
     readonly abstains?: boolean
-    /** The `hold` is a standstill of all nodes or an overdue rise, which blocks the rollout before the analysis has a result. */
-    readonly hasStandstill?: boolean
+    /** The `hold` is a standstill of all nodes, an overdue rise or a loss of all peers, which blocks the rollout before the analysis has a result. */
+    readonly blocksAtOnce?: boolean
     /** Resource use or error output is high, but not yet for long enough to count. */
     readonly isRising?: boolean
     /** Jobs may be failing or waiting, and the next comparisons will tell. */

@@ -2,6 +2,7 @@
 import { equal } from '../../../core/base/bytes.ts'
 import { HOUR, SECOND } from '../../../core/base/units.ts'
 import type { BlameSignal } from '../../../core/blame/analysis-rows.ts'
+import { canRollBackRegression } from '../../../core/cutover/edges/analysis.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
 import {
   acceptedFindingsOf,
@@ -91,10 +92,17 @@ export function fleetOf({
 }
 
 interface CheckedNode {
-  readonly services: Services
+  readonly services: Services & Pick<NodeDeps, 'canMigrateDown'>
   readonly ports: Pick<NodePorts, 'clock'>
   readonly executor: Pick<CutoverExecutor, 'state' | 'persisted'>
   readonly isCompleted: (release: string) => boolean
+}
+
+/** A regression never justifies losing writes, even if the release sets `lossOk`. */
+export async function mayGoBack({ executor, services, ports }: CheckedNode): Promise<boolean> {
+  const { pointer } = executor.state
+  if (pointer === null || !canRollBackRegression(executor.state, ports.clock.wallMs())) return false
+  return pointer.prev?.back === 'code' || (await services.canMigrateDown?.(pointer)) === true
 }
 
 /**

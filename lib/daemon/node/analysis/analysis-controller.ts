@@ -1,11 +1,10 @@
 import { toHex } from '../../../core/base/bytes.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
 import { MINUTE, PPM, SECOND } from '../../../core/base/units.ts'
-import { canRollBackRegression } from '../../../core/cutover/edges/analysis.ts'
 import { isTrafficExcused } from '../../../core/cutover/edges/late-failure.ts'
 import { isBefore } from '../../../core/cutover/edges/operation.ts'
 import { isRejected } from '../../../core/cutover/quarantine.ts'
-import { versionHealth } from '../../../core/cutover/version-health.ts'
+import { servingRelease, versionHealth } from '../../../core/cutover/version-health.ts'
 import type { ErrorWatch } from '../../../core/problems/error-rise.ts'
 import { describeRise } from '../../../core/problems/rise-details.ts'
 import { hasVerify, workChecksOf } from '../../../core/records/authority/pace-extension.ts'
@@ -32,7 +31,8 @@ import {
   observeVerification,
   withoutSplit,
   type Attempt,
-  type Installation
+  type Installation,
+  type TrafficWindow
 } from '../../../core/rollout/analysis/driver.ts'
 import { goesBack, type AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
 import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
@@ -57,16 +57,24 @@ import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import { PeerChecks } from '../peers/peer-checks.ts'
 import type { Measured } from '../views/diagnosis.ts'
-import { analysisContext, fleetOf, rollbackCheckOf, isWidened } from './analysis-context.ts'
+import {
+  analysisContext,
+  mayGoBack,
+  fleetOf,
+  rollbackCheckOf,
+  isWidened
+} from './analysis-context.ts'
 import {
   analysisFacts,
   doubtsOf,
   milestoneOf,
+  quarantineReason,
   rollbackFault,
   rollbackTargets,
   withComparison
 } from './analysis-facts.ts'
 import { AnalysisStore } from './analysis-store.ts'
+import { followContact } from './contact.ts'
 import { recordFinding } from './finding-record.ts'
 import { followBaselines } from './kept-baselines.ts'
 import { trafficPace } from './traffic-pace.ts'
@@ -74,7 +82,6 @@ import { TrafficSampler } from './traffic-sampler.ts'
 import { TrialAnalyser } from './trial-analyser.ts'
 import { TurnKeeper } from './turn-keeper.ts'
 import { VerifyRunner } from './verify-runner.ts'
-import type { CutoverState } from '../../../core/cutover/state.ts'
 
 /** How often the baseline is sampled and saved while no analysis runs. */
 const idleSampleMs = 30 * SECOND
@@ -100,7 +107,7 @@ interface AnalysisControllerDeps {
     | 'verifyCommand'
     | 'peers'
   >
-  readonly options: Pick<NodeOptions, 'network' | 'pair'>
+  readonly options: Pick<NodeOptions, 'network' | 'pair' | 'hasMirror'>
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
@@ -267,7 +274,7 @@ export class AnalysisController {
     if (attempt?.analysis.state !== 'regressed') return
     const { release } = attempt
     if (executor.state.pointer?.release !== release) return
-    if (goesBack(attempt.analysis, this.#context(attempt, await this.#canRollBack())))
+    if (goesBack(attempt.analysis, this.#context(attempt, await mayGoBack(this.#deps))))
       await executor.step({ tag: 'analysis', release, action: 'roll-back' })
   }
 
@@ -374,15 +381,6 @@ export class AnalysisController {
     if (!this.isJudging && this.#sampler.ageMs >= SECOND) await this.#sampler.read()
   }
 
-  /** A regression never justifies losing writes, even if the release sets `lossOk`. */
-  async #canRollBack(): Promise<boolean> {
-    const { executor, services, ports } = this.#deps
-    const { pointer } = executor.state
-    if (pointer === null || !canRollBackRegression(executor.state, ports.clock.wallMs()))
-      return false
-    return pointer.prev?.back === 'code' || (await services.canMigrateDown?.(pointer)) === true
-  }
-
   #context(attempt: Attempt, canRollBack: boolean): AnalysisContext {
     const context = analysisContext(attempt, {
       ...fleetOf(this.#deps.services),
@@ -424,7 +422,7 @@ export class AnalysisController {
     const result = this.#verifier.follow(attempt)
     const settings = attempt && this.#settings(attempt.release)
     if (attempt === null || result === null || settings === null) return
-    const context = this.#context(attempt, await this.#canRollBack())
+    const context = this.#context(attempt, await mayGoBack(this.#deps))
     await this.#update(observeVerification(attempt, result, settings, context))
   }
 
@@ -474,6 +472,7 @@ export class AnalysisController {
   async #sample(): Promise<void> {
     await this.reconcile()
     const window = await this.#sampler.read()
+    await this.#followContact(window)
     const { attempt } = this.#store.canary
     const settings = attempt && this.#settings(attempt.release)
     const { executor, ports } = this.#deps
@@ -485,7 +484,7 @@ export class AnalysisController {
     if (attempt === null || settings === null || isIgnored || this.#windowMs() === null) {
       await this.#store.save(idleSaveMs)
     } else {
-      const context = this.#context(attempt, await this.#canRollBack())
+      const context = this.#context(attempt, await mayGoBack(this.#deps))
       const lacksSplit = usesSplit(attempt.analysis) && !window.isSplit
       const next = lacksSplit
         ? await this.#split(attempt)
@@ -503,6 +502,15 @@ export class AnalysisController {
     this.#armTimer()
   }
 
+  async #followContact(window: TrafficWindow): Promise<void> {
+    const { attempt } = this.#store.canary
+    const settings = attempt && this.#settings(attempt.release)
+    const isSwitching = this.#deps.executor.state.op?.state === 'back'
+    if (attempt === null || settings === null || isSwitching || !this.#sampler.isRecording) return
+    const context = async () => this.#context(attempt, await mayGoBack(this.#deps))
+    await this.#update(await followContact(attempt, { ...window, context }, settings, this.#deps))
+  }
+
   async #update(next: Attempt | null): Promise<void> {
     const { executor, events, onChange, ports, services } = this.#deps
     const before = this.#store.canary.attempt
@@ -512,7 +520,7 @@ export class AnalysisController {
     // The journal comes first: after a crash in between, the analysis only repeats its last step.
     if (next !== null && hasChanged && (state === 'failed' || state === 'inconclusive')) {
       const { release } = next
-      const reason = state === 'failed' ? 'regression' : 'inconclusive'
+      const reason = quarantineReason(next.analysis)
       const isCompleted = this.#deps.isCompleted(release)
       if (executor.state.pointer?.release !== release)
         await executor.step({ tag: 'analysis', release, action: 'quarantine', reason, isCompleted })
@@ -589,9 +597,4 @@ export class AnalysisController {
   #verifies(policy: Policy): boolean {
     return this.#verifier.isAvailable && hasVerify(policy)
   }
-}
-
-/** During a rollback, the pointer names the previous release while the failing one still serves. */
-function servingRelease({ slots, routed, pointer }: CutoverState): string {
-  return (routed && slots[routed]?.release) ?? pointer?.release ?? ''
 }

@@ -5,9 +5,11 @@ import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import {
   asksAboutRegression,
+  cutOffSignal,
   holdOf,
   type Analysis
 } from '../../../core/rollout/analysis/analysis.ts'
+import { awaitsContact, cutOffHold } from '../../../core/rollout/analysis/cut-off.ts'
 import { abstains, delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
 import { declaredProblem, standstillHold } from '../../../core/rollout/analysis/declared/text.ts'
 import {
@@ -68,12 +70,12 @@ export function analysisFacts(
   const { analysis } = attempt
   const release = fromZ32(attempt.release)
   const policy = findHeldRelease(trustState, release)?.body.policy
-  const standstill = standstillHold(analysis)
+  const block = standstillHold(analysis) ?? cutOffHold(analysis)
   const facts = {
     release,
     state: blocksByReport(attempt, trustState) ? ('not-measured' as const) : analysis.state,
-    hold: holdOf(analysis) ?? standstill,
-    hasStandstill: standstill !== null,
+    hold: holdOf(analysis) ?? block,
+    blocksAtOnce: block !== null,
     abstains: abstains(analysis),
     isCheckingWorkers:
       policy !== undefined && isCheckingWorkers(analysis, analysisSettings(policy)),
@@ -83,6 +85,8 @@ export function analysisFacts(
     isRising: isRising(analysis),
     isRunningVerifyCommand: awaitsVerification(analysis) || delaysHotfix(analysis)
   }
+  // A success that is signed without peers would reach them after the rollback.
+  if (awaitsContact(analysis)) return { ...facts, state: 'measuring', isRunningVerifyCommand: true }
   if (policy === undefined || findRollback(trustState, attempt.release) === null) return facts
   if (check?.kind === 'breaks')
     return { ...facts, state: 'not-measured', hold: describeBreak(check) }
@@ -131,6 +135,15 @@ export function doubtsOf(attempt: Attempt | null, trustState: TrustState): strin
   return [facts?.isRising, facts?.isCheckingWorkers, facts?.isFailing].map(Boolean).join()
 }
 
+/** For an analysis that has ended against the release. */
+export function quarantineReason({
+  state,
+  signal
+}: Analysis): 'regression' | 'cut-off' | 'inconclusive' {
+  if (state === 'failed') return 'regression'
+  return signal === cutOffSignal ? 'cut-off' : 'inconclusive'
+}
+
 /** Differs whenever a change must be saved, logged and acted on. */
 export function milestoneOf(attempt: Attempt | null): string {
   if (attempt === null) return ''
@@ -142,6 +155,7 @@ export function milestoneOf(attempt: Attempt | null): string {
     verification?.result,
     attempt.analysis.declared?.peers?.state,
     delaysHotfix(attempt.analysis),
+    awaitsContact(attempt.analysis),
     declaredProblem(attempt.analysis)?.state,
     attempt.analysis.declared?.standstill,
     attempt.analysis.waitedMs !== null && attempt.analysis.decidedBy,

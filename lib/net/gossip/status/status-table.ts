@@ -166,6 +166,7 @@ export class StatusTable {
   holdOf(key: Bytes): string | null {
     const { reason, faults } = this.reportOf(key) ?? {}
     if (reason?.code === analysisCodes.hold || reason?.kind === 'egress') return reason.text
+    if (reason?.code === 'NO_PEERS') return reason.text
     if (faults?.finding?.state === 'standstill') return faults.finding.text
     if (faults?.canary === undefined) return null
     return faults.canary.members.length > 0

@@ -218,3 +218,30 @@ test('peers that reach each other in several ways keep one connection', async (t
   )
   t.alike([readyPeers(hub), hub.gossip.tcpFailures(), other.gossip.tcpFailures()], [1, [], []])
 })
+
+test('a node counts as cut off only if its last peer has gone without a goodbye', async (t) => {
+  for (const addressFor of [addressOf, ({ gossip }: Node): string => gossip.address()!]) {
+    for (const pauses of [false, true]) {
+      const hub = await startHub(t)
+      const node = await start(t, { peers: [addressFor(hub)] })
+      await waitFor('a peer', () => readyPeers(node) + readyPeers(hub) === 2)
+      if (pauses) hub.gossip.announcePause()
+      else await hub.gossip.close()
+      await waitFor('the departure', () => !node.gossip.contact().isConnected)
+      t.is(node.gossip.contact().lostForMs !== null, pauses)
+      await Promise.all([node.gossip.close(), hub.gossip.close()])
+    }
+  }
+  const hub = await startHub(t)
+  const links: Socket[] = []
+  const tunnel = createServer((client) => {
+    links.push(client)
+    client.pipe(connect(portOf(hub), '127.0.0.1').on('error', noop)).pipe(client)
+  })
+  const node = await start(t, { peers: [`tcp://127.0.0.1:${await listen(t, tunnel)}#${hubKey}`] })
+  await waitFor('a peer', () => node.gossip.contact().isConnected)
+  tunnel.close()
+  for (const link of links) link.destroy()
+  await waitFor('the loss', () => !node.gossip.contact().isConnected)
+  t.is(typeof node.gossip.contact().lostForMs, 'number')
+})

@@ -72,7 +72,7 @@ test('a new node shows an empty status', (t) => {
     'running  nothing',
     'state    idle',
     'trust    none yet: waiting for a peer',
-    'peers    0'
+    'peers    0, so no peer can tell this node of a release or an abort'
   ])
 })
 

@@ -117,6 +117,14 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ hasWorkedNowhere: false }, 'second-attempt'],
     [{ isFirstAttempt: false }, 'second-attempt']
   ],
+  'cut-off-returned': [[{ signal: 'process' }, 'failure-returned']],
+  'cut-off-again': [[{ wasCutOffOnBoth: false }, 'peers-lost']],
+  'cut-off-with-mirror': [[{ hasMirror: false }, 'peers-lost']],
+  'cut-off-member': [[{ isMember: false }, 'peers-lost']],
+  'cut-off-but-serving': [[{ isServing: false }, 'peers-lost']],
+  'cut-off-without-rollback': [[{ canRollBack: true }, 'peers-lost']],
+  'cut-off-in-rollback': [[{ isRollback: false }, 'peers-lost']],
+  'cut-off': [[{ isLasting: false }, 'peers-lost']],
   'machine-down-with-both': [[{ signal: 'process' }, 'both-fail']],
   'migration-or-outage': [
     [{ mayHaveBrokenOld: false }, 'both-fail'],

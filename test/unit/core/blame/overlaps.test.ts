@@ -10,7 +10,8 @@ import { covers, overlapsOf, pairs, tables } from '../../../support/core/blame-t
 const permitted: Readonly<Record<string, string>> = {
   'both-fail': 'verify-never-passed never-attributed attempt-after-outage',
   'outage-at-every-attempt': 'never-attributed',
-  'attempt-after-boot': 'only-new-fails failure-returned second-attempt',
+  'attempt-after-boot': `only-new-fails failure-returned second-attempt cut-off-returned
+    variables-failed-twice`,
   'no-test-after-boot': `first-install-failed no-way-to-test brief-crashes-without-rollback
     fails-without-rollback`,
   'first-install-failed': 'no-way-to-test brief-crashes-without-rollback fails-without-rollback',
@@ -41,17 +42,13 @@ const permitted: Readonly<Record<string, string>> = {
   'brief-worker-crashes': 'serving-member recent-crash-loop still-serving',
   'serving-member': 'recent-crash-loop still-serving',
   'recent-crash-loop': 'still-serving',
-  accepted: `lost-with-rollback variables-regressed symptom-ended follower-readings
-    old-worker-running finding-in-rollback resource-use guess-in-hotfix guess
-    output-without-rollback lasting-without-rollback regression old-version-no-better
-    new-paths-returned new-paths-without-rollback old-nodes-fail-too new-routes-returned
-    gross-without-rollback`,
-  'lost-with-rollback': `variables-regressed symptom-ended old-worker-running finding-in-rollback
-    guess-in-hotfix guess output-without-rollback lasting-without-rollback regression
-    old-version-no-better new-paths-returned new-paths-without-rollback old-nodes-fail-too`,
-  'variables-regressed': `old-worker-running finding-in-rollback guess-in-hotfix
-    output-without-rollback lasting-without-rollback regression old-version-no-better
-    old-nodes-fail-too new-routes-returned gross-without-rollback`,
+  accepted: `lost-with-rollback symptom-ended follower-readings old-worker-running
+    finding-in-rollback resource-use guess-in-hotfix guess output-without-rollback
+    lasting-without-rollback regression old-version-no-better new-paths-returned
+    new-paths-without-rollback old-nodes-fail-too new-routes-returned gross-without-rollback`,
+  'lost-with-rollback': `symptom-ended old-worker-running finding-in-rollback guess-in-hotfix
+    guess output-without-rollback lasting-without-rollback regression old-version-no-better
+    new-paths-returned new-paths-without-rollback old-nodes-fail-too`,
   'old-bug': 'migration-or-outage attempt-after-outage both-fail',
   'incident-before-release': 'migration-or-outage never-attributed attempt-after-outage both-fail',
   'empty-queue': `migration-or-outage readings-changed change-before-release change-after-widening
@@ -98,8 +95,10 @@ const permitted: Readonly<Record<string, string>> = {
     second-attempt machine-down-with-both standstill-ended-late standstill-outlasted-rollout
     standstill-on-both empty-queue old-bug incident-before-release migration-or-outage both-fail
     readings-changed change-before-release change-after-widening outage-at-every-attempt
-    verify-never-passed never-attributed attempt-after-outage`,
-  'variables-refused': 'attempt-after-boot failure-returned only-new-fails second-attempt',
+    verify-never-passed never-attributed attempt-after-outage cut-off-returned
+    variables-failed-twice variables-not-retried cut-off-on-both`,
+  'variables-refused': `attempt-after-boot failure-returned only-new-fails second-attempt
+    variables-failed-twice`,
   'only-new-fails': 'second-attempt',
   'machine-down-with-both': `migration-or-outage both-fail readings-changed change-before-release
     outage-at-every-attempt never-attributed attempt-after-outage`,
@@ -115,7 +114,24 @@ const permitted: Readonly<Record<string, string>> = {
   'outage-elsewhere': 'tester',
   'awaits-tester': 'tester',
   'chooses-tester': 'tester',
-  'second-attempt-failed-elsewhere': 'awaits-second-attempt'
+  'second-attempt-failed-elsewhere': 'awaits-second-attempt',
+  'cut-off-returned': 'failure-returned',
+  'failure-returned': 'variables-failed-twice',
+  'second-attempt': 'variables-failed-twice',
+  'variables-failed-twice': `variables-not-retried migration-or-outage both-fail readings-changed
+    change-before-release outage-at-every-attempt never-attributed attempt-after-outage`,
+  'variables-not-retried': `migration-or-outage readings-changed change-before-release
+    never-attributed attempt-after-outage`,
+  'cut-off-on-both': `migration-or-outage both-fail readings-changed change-before-release
+    outage-at-every-attempt never-attributed attempt-after-outage`,
+  'cut-off-again': `cut-off-with-mirror cut-off-member cut-off-but-serving
+    cut-off-without-rollback cut-off-in-rollback cut-off`,
+  'cut-off-with-mirror': `cut-off-member cut-off-but-serving cut-off-without-rollback
+    cut-off-in-rollback cut-off`,
+  'cut-off-member': 'cut-off-but-serving cut-off-without-rollback cut-off-in-rollback cut-off',
+  'cut-off-but-serving': 'cut-off-without-rollback cut-off-in-rollback cut-off',
+  'cut-off-without-rollback': 'cut-off-in-rollback cut-off',
+  'cut-off-in-rollback': 'cut-off'
 }
 
 test('two rows overlap only where that is permitted', (t) => {

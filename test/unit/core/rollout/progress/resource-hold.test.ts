@@ -44,7 +44,7 @@ test('a standstill holds a rollout before any result, for as long as it lasts or
     [60, false]
   ] as const) {
     const fleet = new MeasuringFleet({ nodes })
-    fleet.analyse = () => ({ state: 'measuring', hold: 'no block', hasStandstill: true })
+    fleet.analyse = () => ({ state: 'measuring', hold: 'no block', blocksAtOnce: true })
     t.ok(fleet.until('hold') < 30)
     fleet.advance(10 * MINUTE)
     const exposed = fleet.upgraded.length

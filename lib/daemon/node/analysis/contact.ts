@@ -1,0 +1,48 @@
+/** Tells the analysis whether the node still reaches anybody. */
+import { SECOND } from '../../../core/base/units.ts'
+import { followCutOff, needsContact } from '../../../core/rollout/analysis/cut-off.ts'
+import type { Attempt, TrafficWindow } from '../../../core/rollout/analysis/driver.ts'
+import type { AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
+import { userOutcomes } from '../../../core/rollout/analysis/routes.ts'
+import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
+import type { CutoverExecutor } from '../cutover-executor.ts'
+import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
+
+interface ContactDeps {
+  readonly ports: Pick<NodePorts, 'clock'>
+  readonly services: Pick<NodeDeps, 'gossip'>
+  readonly options: Pick<NodeOptions, 'hasMirror'>
+  readonly executor: Pick<CutoverExecutor, 'state' | 'persisted' | 'handoverMs'>
+}
+
+/** A seeder may pause just before the handover, and then cannot be reached again. */
+const marginMs = 30 * SECOND
+
+export async function followContact(
+  attempt: Attempt,
+  window: TrafficWindow & { readonly context: () => Promise<AnalysisContext> },
+  settings: AnalysisSettings,
+  { ports, services: { gossip }, options, executor }: ContactDeps
+): Promise<Attempt> {
+  const { release, previous, analysis: before } = attempt
+  const contact = gossip.contact?.()
+  if (contact === undefined || previous === '') return attempt
+  if (contact.lostForMs === null && before.cutOff === undefined) return attempt
+  const { ownUpgrade } = executor.persisted
+  const startedMs = ownUpgrade?.release === release ? ownUpgrade.startedMs : -Infinity
+  const sample = window.samples.get(release)
+  const seen = {
+    ...contact,
+    // A stalled daemon has not tried to reach anybody.
+    durationMs: Math.min(window.durationMs, 90 * SECOND),
+    ageMs: ports.clock.wallMs() - startedMs + (executor.handoverMs ?? 0) + marginMs,
+    hasMirror: options.hasMirror === true,
+    isMember: executor.state.group !== null,
+    isServing: sample !== undefined && userOutcomes(sample).good > 0
+  }
+  const isRunning = executor.state.pointer?.release === release
+  if (!isRunning && before.signal === null) return attempt
+  const analysis = followCutOff(before, seen, settings, await window.context())
+  if (needsContact(analysis)) gossip.reconnect?.()
+  return analysis === before ? attempt : { ...attempt, analysis }
+}
