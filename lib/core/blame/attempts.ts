@@ -8,6 +8,7 @@
  *
  * The caller stores the count with the rest of its state, and switches the versions.
  */
+import { MINUTE, SECOND } from '../base/units.ts'
 import { attemptRows, type AttemptFacts, type AttemptRow } from './attempt-rows.ts'
 import { findRow } from './blame.ts'
 
@@ -23,6 +24,8 @@ export interface Attempts {
 
 export const noAttempts: Attempts = { attempt: 0, uncountedAttempts: 0, confirmations: 0 }
 export const attemptsMax = 5
+/** The time between two attempts. One outage must not fail both, which a working restart of the old version rules out. */
+export const spacingMs = { usual: 2 * MINUTE, afterRestart: 10 * SECOND }
 /** However often a machine has gone down with the old version, five passed tests blame the release. */
 const confirmationsMin = -3
 

@@ -17,6 +17,7 @@ export function shiftCutoverTimes(
     gap: mapTimes(gap, shift, ['endMs']),
     scheduledRollback: mapTimes(scheduledRollback, shift, ['atMs']),
     ...mapFailureTimes(before, shift, shift),
+    lastFailure: mapTimes(before.lastFailure ?? null, shift, ['atMs']) ?? undefined,
     healthPeriod: mapTimes(before.healthPeriod, shift, ['installedMs', 'sinceMs']),
     quarantine: quarantine.map((entry) => mapTimes(entry, shift, ['nextMs'])),
     slots: { a: shiftSlot(slots.a), b: shiftSlot(slots.b) }

@@ -213,6 +213,15 @@ export interface FailedAttempt {
   readonly verdicts: Verdicts | null
 }
 
+/** What spaces the next attempt of a release, so that one outage cannot fail both. */
+export interface LastFailure {
+  readonly release: ReleaseName
+  /** Null once the old version has failed too, or a person has ended the wait. */
+  readonly atMs: number | null
+  /** An old version that kept running may hold connections which no new process can open. */
+  readonly isOldRestarted: boolean
+}
+
 /** The machine has gone down uncleanly so often in a row, each time soon after the release's start. */
 export interface UncleanStops {
   readonly release: ReleaseName
@@ -284,6 +293,8 @@ export interface CutoverState {
   readonly failure: Failure | null
   /** Not journaled: a new daemon tries the release again. The quarantine list counts failures. */
   readonly failedAttempt: FailedAttempt | null
+  /** It outlasts the verdict, since the plan may grant a retry. Not journaled. */
+  readonly lastFailure?: LastFailure | undefined
   /** How the last failed rollback ended, until a version is committed or back. Not journaled. */
   readonly lastFailedRollback: FailedRollback | null
   /** The last release whose command began while the old version served. The node stores it as a note. */

@@ -167,7 +167,7 @@ function networkFacts(
 function quarantineFacts(
   state: CutoverState,
   nowMs: number
-): Pick<NodeFacts, 'quarantine' | 'retriesRequested'> {
+): Pick<NodeFacts, 'quarantine' | 'retriesRequested' | 'lastFailure'> {
   const quarantine = state.quarantine
     .filter(({ active, why, by }) => active || (why === 'host' && by === 'retry'))
     .map(({ release, why, code, nextMs, active, tries }) => ({
@@ -179,7 +179,9 @@ function quarantineFacts(
       cannotBuild: code === 'cannot-build',
       isInconclusive: code === 'inconclusive'
     }))
-  return { quarantine, retriesRequested: decodeIds(requestedRetries(state)) }
+  const { lastFailure: last } = state
+  const lastFailure = last && { ...last, release: fromZ32(last.release) }
+  return { quarantine, retriesRequested: decodeIds(requestedRetries(state)), lastFailure }
 }
 
 /** Local measurements of the metrics that the channel's newest release lists. */

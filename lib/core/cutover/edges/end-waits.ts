@@ -16,7 +16,7 @@ import {
 } from './failed-rollback.ts'
 import { isBefore, isRestartOp } from './operation.ts'
 import { awaitsOldStart, endOldStart } from './rollback.ts'
-import { allowRetry, forgetAttempt } from './suspected-failure.ts'
+import { allowRetry, endSpacing, forgetAttempt } from './suspected-failure.ts'
 import { resumeAfterRepair } from './trial.ts'
 
 /** After a command, an old version that is being started has this long to become healthy. */
@@ -31,7 +31,8 @@ export function endWaitsFor(step: StepBuilder, release: ReleaseName): boolean {
   if (awaitsRetry) step.lines(lifted(step.state, release, 'own', 'operator'))
   const isStuck = op?.state === 'stuck' && op.release === release
   const isEnded = isStuck ? endStuckWait(step, op) : endDoubt(step, release)
-  return limitOldStart(step, release) || isEnded || awaitsRetry
+  const wasSpaced = endSpacing(step, release)
+  return limitOldStart(step, release) || isEnded || awaitsRetry || wasSpaced
 }
 
 /** Call it after each event, for a command that has arrived during a rollback. */

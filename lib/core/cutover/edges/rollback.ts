@@ -24,7 +24,7 @@ import { isUp, nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step
 import { MINUTE } from '../../base/units.ts'
 import type { EdgeName } from './edge-numbers.ts'
 import { blameFailure, followsBoot, isProcessFailure, type Observation } from '../failure-blame.ts'
-import { forgetAttempt, suspectRelease, testOldVersion } from './suspected-failure.ts'
+import { endSpacing, forgetAttempt, suspectRelease, testOldVersion } from './suspected-failure.ts'
 import { isWorking } from '../version-health.ts'
 
 /** How often the node asks again whether a stuck op's release is to blame. */
@@ -302,6 +302,7 @@ function markStuck(
   const { op } = seen
   const { forbiddenTargets, noRollbackTo, pointer } = step.state
   const { release, reason: why } = op
+  endSpacing(step, release)
   const isOnRelease = pointer?.release === release
   const isJudged = isProcessFailure(why) && !step.state.isDaemon
   const waits = isJudged && step.follow(blameFailure(step.state, seen)).fault !== 'release'

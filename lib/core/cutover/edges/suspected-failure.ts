@@ -10,7 +10,8 @@ import {
   isLastAttempt,
   judgeAttempt,
   nextAttempt,
-  noAttempts
+  noAttempts,
+  spacingMs
 } from '../../blame/attempts.ts'
 import { findRow } from '../../blame/blame.ts'
 import { oldVersionBackRows } from '../../blame/other-rows.ts'
@@ -30,7 +31,7 @@ import { firstFailureLine, hasFailedBefore, isQuarantined, lifted } from '../qua
 import { recentExits } from '../restart-backoff.ts'
 import { soonMs } from '../run-record.ts'
 import type { CutoverState, FailedAttempt, MachineTest, Op } from '../state.ts'
-import type { StepBuilder } from '../step-builder.ts'
+import { slotHolding, type StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
 import { installedFailureOf, lateFailureOf, oldVersionCheckOf } from '../failure-state.ts'
@@ -67,6 +68,12 @@ export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void 
     signalOf(reason) === 'exit' || reason === 'crash-loop'
       ? observationMs.afterExit
       : observationMs.afterProbe
+  const hasStandby = op.warm && slotHolding(state, op.from?.release ?? '') !== null
+  // Each handover restarts the workers.
+  const isOldRestarted = process === 'worker' || !(op.state === 'cutover' || hasStandby)
+  step.set({
+    lastFailure: { release, atMs: reason === 'baseline-bad' ? null : nowMs, isOldRestarted }
+  })
   const earlier =
     state.failedAttempt?.release === release ? state.failedAttempt.attempts : noAttempts
   endCheck(step, {
@@ -202,7 +209,10 @@ export function onSuspicionDeadline(step: StepBuilder): void {
     reason === 'machine-down' ? judgeMachine(step, release) : judgeFailure(step.state, seen)
   const { action, fault } = step.follow(row, release)
   if (action === 'retry') {
-    if (fault === 'outage') return allowRetry(step, { ...attempt, attempts })
+    if (fault === 'outage') {
+      endSpacing(step, release)
+      return allowRetry(step, { ...attempt, attempts })
+    }
     // Without a sign of an outage, the next attempt is in doubt until it has outlived this one.
     step.set({ failedAttempt: attempt })
     if (!attempt.followsBoot) step.line(firstFailureLine(release, reason))
@@ -236,6 +246,14 @@ export function openSuspicion(state: CutoverState): FailedAttempt | null {
   const { release, reason, isRollbackOver, ageMs } = attempt
   const isOver = isRollbackOver && ageMs === 0 && pointer?.release === release
   return isOver || reason === 'baseline-bad' ? null : attempt
+}
+
+/** Lets the next attempt follow at once. Returns false if it could already. */
+export function endSpacing(step: StepBuilder, release: string): boolean {
+  const { lastFailure: last } = step.state
+  if (last?.release !== release || last.atMs === null) return false
+  step.set({ lastFailure: { ...last, atMs: null } })
+  return step.nowMs < last.atMs + spacingMs.usual
 }
 
 export function forgetAttempt(step: StepBuilder): void {

@@ -1,6 +1,7 @@
 /** How a node's canary analysis affects its reports and its turn. */
 import { equal } from '../../base/bytes.ts'
 import { tallyOf, type RolloutContext } from './context.ts'
+import { isTooSoonToRetry } from './own-attempt.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import type { AnalysisState } from '../analysis/types.ts'
 import { includesId } from '../state/input.ts'
@@ -75,6 +76,8 @@ export function analysisBlock(context: RolloutContext): CheckOutcome | null {
   if (running === null || equal(running, facts.id)) return null
   const block = oldVersionBlock(context)
   if (block !== null) return block
+  if (isTooSoonToRetry(context))
+    return result(false, 'waiting to retry, so that one outage cannot fail both attempts')
   if (!requiresData(context) || hasBaseline?.(facts.rollout.policy) === true) return null
   const isCompleted = input.memory.runs[facts.hex]?.phase === 'completed'
   const isForced = includesId(facts.id, input.self.appliedNow)

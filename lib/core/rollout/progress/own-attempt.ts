@@ -1,8 +1,11 @@
 /** What this node has done in a rollout so far. An enrolment alone gives it no right to upgrade. */
 import { equal, type Bytes } from '../../base/bytes.ts'
+import { spacingMs } from '../../blame/attempts.ts'
+import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { immediateTimes } from '../plan/immediate-plan.ts'
 import { includesId } from '../state/input.ts'
 import type { OwnEnrolment, Run } from '../state/memory.ts'
-import { isInformed, type RolloutContext } from './context.ts'
+import { checkpointMs, isInformed, type RolloutContext } from './context.ts'
 import { withdrawal } from '../../evidence/reports/result.ts'
 
 export function canaryEnrolment(run: Run): OwnEnrolment | undefined {
@@ -35,6 +38,25 @@ export function hasTried(context: RolloutContext, run: Run): boolean {
  */
 export function keepsTurn(context: RolloutContext, run: Run): boolean {
   return hasTried(context, run) || (canaryEnrolment(run)?.isReporter === true && !hasWithdrawn(run))
+}
+
+/** The time between two attempts, which a quicker plan shortens. */
+export function retryDelayMs(context: RolloutContext): number {
+  const { input, facts } = context
+  const { lastFailure: last } = input.node
+  const isRuledOut = last?.isOldRestarted === true && equal(last.release, facts.id)
+  const usualMs = facts.rollout.rules.isHotfix ? immediateTimes.retryMs : spacingMs.usual
+  return Math.min(
+    checkpointMs(context, checkpoint.first),
+    isRuledOut ? spacingMs.afterRestart : usualMs
+  )
+}
+
+/** Whether the release has failed here too recently for another attempt. */
+export function isTooSoonToRetry(context: RolloutContext): boolean {
+  const { release, atMs = null } = context.input.node.lastFailure ?? {}
+  if (release === undefined || atMs === null || !equal(release, context.facts.id)) return false
+  return !context.wakeup.reached(atMs + retryDelayMs(context))
 }
 
 /** Nodes that enrol at the same moment must learn of each other before they install. */

@@ -2,12 +2,10 @@
 import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import type { Install } from '../../grounds/switch-rule.ts'
-import { immediateTimes } from '../plan/immediate-plan.ts'
 import { earlyStageOf } from './broken-first.ts'
 import { awaitsOtherCanary } from './replaced-canary.ts'
 import { isSoloTurn } from './solo-canary.ts'
 import {
-  checkpointMs,
   stageByWeight,
   tallyOf,
   type RolloutContext,
@@ -30,8 +28,7 @@ import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { channelMembers } from '../state/channel-members.ts'
 import { isOffline } from '../state/liveness.ts'
 import type { Run } from '../state/memory.ts'
-import { hasTried, hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
-import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { hasTried, hasWithdrawn, keepsTurn, retryDelayMs } from '../progress/own-attempt.ts'
 import { isImmediateTurn } from './immediate.ts'
 import { intermittentPlace } from './intermittent-plan.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
@@ -111,13 +108,9 @@ function intermittentTurn(context: RolloutContext, run: Run, position: RolloutPo
 
 function smallTurn(context: RolloutContext, run: Run): Place {
   if (run.failedTries > 0 && run.failedMs !== null) {
-    const delayMs = Math.min(
-      checkpointMs(context, checkpoint.first),
-      context.facts.rollout.rules.isHotfix ? immediateTimes.retryMs : Infinity
-    )
     const { rollout, widenedMs } = context.facts
     const isOverruled = rollout.rules.isImmediate && widenedMs >= run.failedMs
-    const isOver = isOverruled || context.wakeup.reached(run.failedMs + delayMs)
+    const isOver = isOverruled || context.wakeup.reached(run.failedMs + retryDelayMs(context))
     return isOver && run.phase === 'filling' && !awaitsOtherCanary(context, run)
       ? { awaits: null, text: () => 'its turn to retry' }
       : { awaits: 'place', text: () => 'waiting to retry' }

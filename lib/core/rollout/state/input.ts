@@ -105,6 +105,10 @@ export interface EraFacts {
 export interface NodeFacts {
   /** A release that has failed here, while an outage is not ruled out. */
   readonly unexplained?: { readonly release: Bytes; readonly isTestingOldVersion: boolean }
+  /** The last exit or failed probe that has ended an attempt. `atMs` is null if no wait follows it. */
+  readonly lastFailure?:
+    | { readonly release: Bytes; readonly atMs: number | null; readonly isOldRestarted: boolean }
+    | undefined
   readonly running: Bytes | null
   /** Schema of the app's state. Null if there is no state, absent if unknown. */
   readonly schema?: number | null

@@ -152,6 +152,17 @@ test('a release that stays without passing is accepted only as an alternative, b
   )
 })
 
+test('a release that has cut its canary off twice needs a person, who is advised to abort it', (t) => {
+  const obstacle = { kind: 'finding', nodes: named('a'), finding: null, hasStatus: true } as const
+  const reason = statusReason('NO_PEERS', 'it lost all peers', { kind: 'host-fault' })
+  const nodes = [canary({ release: 'one', state: 'failed', reason })]
+  for (const state of ['hold', 'stalled'] as const) {
+    const [text, first] = say({ state, nodes, waits: [obstacle] })
+    t.ok(text?.startsWith('v2 needs a person: a lost all peers with it twice'))
+    t.is(first, 'ota-publish abort two')
+  }
+})
+
 test('a pause or an approval is ended only if nothing points at the release', (t) => {
   const obstacles = [
     [{ kind: 'pause' }, 'ota-publish resume two'],
