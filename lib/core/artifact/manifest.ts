@@ -110,6 +110,11 @@ export function encodeManifest(manifest: Manifest, platform = ''): Bytes {
   if (known !== undefined && !platform.startsWith('win32')) return copy(known)
   const entries = manifest.entries.toSorted((a, b) => compareText(a.path, b.path))
   checkTree(entries, platform)
+  return encodeChecked(manifest, entries)
+}
+
+/** Like `encodeManifest`, for entries that are in order and whose paths `checkTree` has accepted. */
+export function encodeChecked(manifest: Manifest, entries = manifest.entries): Bytes {
   const out = new ByteSink()
   out.bytes(Uint8Array.of(...magic, version, hashAlg))
   out.varint(entries.length)
@@ -139,10 +144,29 @@ export function typeCode(entry: TreeEntry): number {
  * version or hash algorithm and `BAD_TREE` for any other problem.
  */
 export function decodeManifest(bytes: Bytes, platform = ''): Manifest {
-  for (const kept of platform.startsWith('win32') ? [] : lastDecoded) {
+  const known = platform.startsWith('win32') ? null : findDecoded(bytes)
+  if (known !== null) return known
+  const manifest = readManifest(bytes)
+  checkTree(manifest.entries, platform)
+  return remember(manifest)
+}
+
+function findDecoded(bytes: Bytes): Manifest | null {
+  for (const kept of lastDecoded) {
     const known = kept.deref()
     if (known !== undefined && equal(encodings.get(known) ?? alloc(0), bytes)) return known
   }
+  return null
+}
+
+function remember(manifest: Manifest): Manifest {
+  lastDecoded = [new WeakRef(manifest), ...lastDecoded.slice(0, 3)]
+  return manifest
+}
+
+/** The hashes are views of one copy of the bytes, which halves the memory of an entry. */
+function readManifest(input: Bytes): Manifest {
+  const bytes = copy(input)
   const reader = new ByteReader(bytes, 'the manifest')
   if (bytes.byteLength > manifestBytesMax) throw reader.error('is too long')
   if (!equal(reader.bytes(4), magic)) throw reader.error('does not begin with "OTAM"')
@@ -164,10 +188,8 @@ export function decodeManifest(bytes: Bytes, platform = ''): Manifest {
     entries.push(decodeEntry(reader, type, path))
   }
   reader.end()
-  checkTree(entries, platform)
   const manifest = { entries }
-  encodings.set(manifest, copy(bytes))
-  lastDecoded = [new WeakRef(manifest), ...lastDecoded.slice(0, 3)]
+  encodings.set(manifest, bytes)
   return manifest
 }
 
@@ -177,10 +199,13 @@ export interface StoredTree {
   readonly manifestBytes?: Bytes | null
 }
 
-/** Null unless the manifest has the digest. */
+/**
+ * Null unless the manifest has the digest. It must be one that was stored when its tree passed
+ * `checkTree`, which is not repeated.
+ */
 export function decodeIfSigned({ treeDigest: digest, manifestBytes }: StoredTree): Manifest | null {
   return manifestBytes && equal(treeDigest(manifestBytes), digest)
-    ? decodeManifest(manifestBytes)
+    ? (findDecoded(manifestBytes) ?? remember(readManifest(manifestBytes)))
     : null
 }
 
@@ -189,7 +214,7 @@ function decodeEntry(reader: ByteReader, type: number, path: string): TreeEntry 
     case 0:
     case 1: {
       const size = reader.varint(fileBytesMax)
-      return { tag: 'file', path, exec: type === 1, size, hash: copy(reader.bytes(32)) }
+      return { tag: 'file', path, exec: type === 1, size, hash: reader.bytes(32) }
     }
     case 2:
       return { tag: 'link', path, target: pathFromBytes(reader.bytes(reader.varint(pathBytesMax))) }

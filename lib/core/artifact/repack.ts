@@ -76,9 +76,8 @@ class EarlierCore extends PackCache {
     const [cached, stored] = [await super.getBlock(id), this.#blocks.get(toHex(id))]
     if (cached !== null || stored === undefined) return cached
     const bytes = await this.#readBlock(stored.index).catch(() => null)
-    if (bytes === null) return null
-    await this.putBlock(id, { codec: stored.codec, bytes })
-    return { codec: stored.codec, bytes }
+    // Reading it a second time costs less than keeping a whole core in memory.
+    return bytes && { codec: stored.codec, bytes }
   }
 
   override async getSegment(hashes: Bytes): Promise<readonly EncodedChunk[] | null> {

@@ -8,6 +8,8 @@ import { Hasher } from '../trust/hash.ts'
 import { TaskPool } from './task-pool.ts'
 import {
   decodeIfSigned,
+  checkTree,
+  encodeChecked,
   encodeManifest,
   treeDigest,
   type Manifest,
@@ -173,7 +175,7 @@ class PatchUnpacker {
         : { tag: 'file' as const, path: item.path, exec: item.exec, size: 0, hash: noHash }
     )
     // Validate paths and links before the first write. Hashes are checked once known.
-    encodeManifest({ entries: drafts }, this.#platform)
+    checkTree(drafts, this.#platform)
     await makeFolders(this.#disk, this.#options.into, drafts)
     let manifest: Manifest
     try {
@@ -196,7 +198,7 @@ class PatchUnpacker {
     }
     await this.#createEmptyFiles()
     const manifest = completeManifest(this.#decoded.tree, this.#hashes)
-    const digest = treeDigest(encodeManifest(manifest, this.#platform))
+    const digest = treeDigest(encodeChecked(manifest))
     if (!equal(digest, this.#options.artifact.treeDigest)) {
       throw new OtaError('PATCH_FAILED', 'the patch does not produce the signed tree')
     }

@@ -3,6 +3,7 @@ import {
   linkSync,
   lstatSync,
   readSync,
+  rmdirSync,
   statSync,
   readdirSync,
   readFileSync,
@@ -64,7 +65,7 @@ export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
     return { type, size, mode, stamp: type === 'file' ? stamps.of(path, found) : undefined }
   }
 
-  /** Leaves the folders, and whatever it cannot remove, to `disk.remove`, which reports errors. */
+  /** Leaves whatever it cannot remove to `disk.remove`, which reports errors. */
   async function removeFiles(folder: string): Promise<void> {
     let entries: readonly Dirent[] = []
     bestEffort(() => {
@@ -76,6 +77,7 @@ export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
       if (entry.isDirectory()) await removeFiles(path)
       else await run('remove', path, () => bestEffort(() => unlinkSync(path)))
     }
+    bestEffort(() => rmdirSync(folder))
   }
 
   const blocking: Disk = {

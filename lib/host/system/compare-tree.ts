@@ -10,10 +10,9 @@ import {
 } from '../../core/artifact/manifest.ts'
 import { hashFile } from '../../core/artifact/scan.ts'
 import { persistTarget } from '../../core/artifact/symlink-rules.ts'
-import { alloc, equal, fromText, hashKey, type Bytes } from '../../core/base/bytes.ts'
+import { alloc, equal, toChars, type Bytes } from '../../core/base/bytes.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { MIB } from '../../core/base/units.ts'
-import { hash } from '../../core/trust/hash.ts'
 import { FileStamps } from './file-stamp.ts'
 import { errnoOf, onDisk } from './system-errors.ts'
 import { isSqliteDatabase } from './sqlite.ts'
@@ -49,14 +48,14 @@ export interface Baseline {
 }
 
 /**
- * By inode number and path in the tree, a digest of a signed hash and of the stamp with which the
- * file had it. Releases that share a file through hard links therefore share its entry.
+ * By inode number and path in the tree, a signed hash and the stamp with which the file
+ * had it. Releases that share a file through hard links therefore share its entry.
  */
 export type IntactFiles = Map<string, string>
 
 /**
  * `changed` hashes the files that are not known to be `intact`, and gives the result of `all`.
- * `recent` hashes only those dated after the install. A program can set that date, so it must not
+ * `recent` also skips those dated before the install. A program can set that date, so it must not
  * decide whether a file is run or deleted. `none` compares only the names and types of entries.
  */
 export type Hashing = 'all' | 'changed' | 'recent' | 'none'
@@ -180,7 +179,8 @@ class Comparison {
   }
 
   #isKnown(entry: FileEntry, stats: BigIntStats): boolean {
-    if (this.#hashing !== 'changed') return this.#hashing === 'recent' && this.#isOld(stats)
+    if (this.#hashing === 'all') return false
+    if (this.#hashing === 'recent' && this.#isOld(stats)) return true
     const known = this.#intact.get(intactKey(entry, stats))
     return known !== undefined && known === this.#intactEntry(entry, stats)
   }
@@ -192,7 +192,8 @@ class Comparison {
   #intactEntry(entry: FileEntry, stats: BigIntStats): string | null {
     const stamp = this.#stamps.of(this.#locate(entry.path), stats)
     if (stamp === undefined) return null
-    return hashKey(hash([entry.hash, fromText(stamp)]))
+    // Unlike a template, `join` gives a flat string, which takes a quarter of the memory.
+    return [stamp, toChars(entry.hash)].join()
   }
 
   async #hasContent(entry: FileEntry, stats: BigIntStats): Promise<boolean> {

@@ -124,10 +124,14 @@ export class TreeHome {
     await this.repairs.restore(release, copy)
   }
 
+  monitor(): WrittenFiles {
+    const { home, files } = this
+    return new WrittenFiles({ clock: realClock(), disk, log: noop, home, files, runners })
+  }
+
   /** The paths that raise the alarm. */
   async written(): Promise<readonly string[]> {
-    const { home, files } = this
-    const monitor = new WrittenFiles({ clock: realClock(), disk, log: noop, home, files, runners })
+    const monitor = this.monitor()
     await monitor.check()
     await monitor.close()
     return monitor.paths

@@ -90,7 +90,7 @@ export class ReleaseFolders {
     const used = [...releases, ...releasesOfCommands(this.#deps.home)]
     const keep = running === null ? used : [...used, running]
     await this.#deps.files.perform({ tag: 'gc', keep })
-    this.written.watch()
+    this.written.onCollected()
   }
 
   async close(): Promise<void> {

@@ -383,8 +383,11 @@ class ManifestStore {
     const path = this.#path(release, hasRun)
     const bytes = await this.#disk.read(path)
     if (bytes === null) return null
-    if (expected !== null && !equal(treeDigest(bytes), expected.treeDigest)) return null
-    const manifest = orNull(() => decodeManifest(bytes))
+    const manifest = orNull(() =>
+      expected === null
+        ? decodeManifest(bytes)
+        : decodeIfSigned({ ...expected, manifestBytes: bytes })
+    )
     // While it is referenced, the next step of an update need not decode it again.
     setTimeout(() => manifest, decodedMs).unref()
     const { mtimeMs } = await onDisk('stat', path, async () => await fs.lstat(path))

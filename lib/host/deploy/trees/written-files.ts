@@ -19,12 +19,17 @@ const leastIntervalMs = 30 * SECOND
 /** A large tree is checked less often, so that checks take at most a thousandth of the time. */
 const idleFactor = 1_000
 const pathsMax = 16
+/** A larger tree is not walked again just because an upgrade has ended. */
+const quickEntries = 5_000
 
 /** Watches for files that the app wrote into a release folder or a container, which the next release will lack. */
 export class WrittenFiles {
   readonly #deps: WrittenFilesDeps
   readonly #queue = new SerialQueue()
   #paths: readonly string[] = []
+  /** By release, what the last walk has found. */
+  #written: ReadonlyMap<string, readonly string[]> = new Map()
+  #hasLargeTree = false
   #cancelTimer = noop
   #isClosed = false
 
@@ -46,19 +51,16 @@ export class WrittenFiles {
     })
   }
 
+  /** Call it when releases have been removed, which may have rescued files. */
+  onCollected(): void {
+    if (!this.#hasLargeTree) this.watch()
+    else if (!this.#isClosed) this.#queue.run(() => this.#update(false)).catch(inBackground)
+  }
+
   async check(): Promise<void> {
-    const { clock, log } = this.#deps
+    const { clock } = this.#deps
     const startMs = clock.steadyMs()
-    try {
-      const paths = (await this.#find()).slice(0, pathsMax)
-      const path = paths.find((found) => !this.#paths.includes(found))
-      this.#paths = paths
-      if (path !== undefined) log('files-not-persisted', { path, count: paths.length })
-    } catch (error) {
-      // A folder may have been removed meanwhile.
-      if (!isOtaError(error)) throw error
-      log('files-not-checked', { message: error.message })
-    }
+    await this.#update(true)
     this.watch(Math.max(leastIntervalMs, idleFactor * (clock.steadyMs() - startMs)))
   }
 
@@ -68,18 +70,46 @@ export class WrittenFiles {
     await this.#queue.idle()
   }
 
-  async #find(): Promise<readonly string[]> {
-    const { disk, home, files, runners } = this.#deps
-    const paths: (readonly string[])[] = []
+  async #update(walks: boolean): Promise<void> {
+    const { log } = this.#deps
+    try {
+      if (walks) await this.#walkReleases()
+      const paths = (await this.#find()).slice(0, pathsMax)
+      const path = paths.find((found) => !this.#paths.includes(found))
+      this.#paths = paths
+      if (path !== undefined) log('files-not-persisted', { path, count: paths.length })
+    } catch (error) {
+      // A folder may have been removed meanwhile.
+      if (!isOtaError(error)) throw error
+      log('files-not-checked', { message: error.message })
+    }
+  }
+
+  async #walkReleases(): Promise<void> {
+    const { home, files } = this.#deps
+    const byRelease = new Map<string, readonly string[]>()
+    let entries = 0
     for (const release of await files.trees.list()) {
       if (!(await files.trees.manifests.hasRun(release))) continue
       const found = await files.trees.inspect(release, 'recent')
+      entries = Math.max(entries, found?.manifest.entries.length ?? 0)
       const written = found === null ? [] : [...found.added, ...found.databases, ...found.modified]
       // The next start moves these to `persist/`.
       const declared = written.length === 0 ? [] : await files.persistent.declaredBy(release)
       const tree = relative(home.path, home.tree(release))
-      paths.push(written.filter((path) => !declared.includes(path)).map((path) => join(tree, path)))
+      const undeclared = written.filter((path) => !declared.includes(path)).slice(0, pathsMax)
+      byRelease.set(
+        release,
+        undeclared.map((path) => join(tree, path))
+      )
     }
+    this.#written = byRelease
+    this.#hasLargeTree = entries > quickEntries
+  }
+
+  async #find(): Promise<readonly string[]> {
+    const { disk, home, files, runners } = this.#deps
+    const paths = (await files.trees.list()).map((release) => this.#written.get(release) ?? [])
     for (const runner of runners.all) {
       const unkept = (await runner.unkeptFiles?.(this.#deps, pathsMax)) ?? []
       paths.push(unkept.map((path) => relative(home.path, path)))

@@ -38,6 +38,32 @@ test('added files stay through a restart, and are rescued with their release', a
   }
 })
 
+test('the removal of a release is reported at once, without another walk of a large tree', async (t) => {
+  const node = await TreeHome.create(t)
+  await node.run(a)
+  await node.write(a, { 'old.txt': 'x' })
+  await node.run(b)
+  await node.write(b, { 'new.txt': 'x' })
+  const { trees } = node.files
+  const inspect = trees.inspect.bind(trees)
+  const monitor = node.monitor()
+  let walks = 0
+  trees.inspect = async (...args) => {
+    walks += 1
+    const found = (await inspect(...args))!
+    const { entries } = found.manifest
+    return { ...found, manifest: { entries: [...entries, ...Array(6_000).fill(entries[0])] } }
+  }
+  await monitor.check()
+  await node.keepOnly(b)
+  walks = 0
+  monitor.onCollected()
+  await monitor.close()
+  t.is(walks, 0)
+  t.alike(monitor.paths, [`versions/${b}/new.txt`, 'rescued/aaaaaaaa/old.txt'])
+  t.alike(monitor.paths, await node.written())
+})
+
 test('caches raise no alarm and take no space after their release', async (t) => {
   const node = await TreeHome.create(t)
   await node.run(a, shipped)
