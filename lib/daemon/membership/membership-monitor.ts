@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { alloc, equal, fromText } from '../../core/base/bytes.ts'
+import { alloc, equal, fromText, toText } from '../../core/base/bytes.ts'
 import { maxClockSkewMs } from '../../core/evidence/offer-results.ts'
 import { decodeMembership, type Membership } from '../../core/records/authority/membership.ts'
 import { checkInvite, claimSlot } from '../../core/trust/invites.ts'
@@ -20,7 +20,10 @@ export async function renewMembership(
   isClockConfirmed: () => Promise<boolean>
 ): Promise<boolean> {
   const { clock, disk, log, home, identity, pool } = context
-  const stored = await readMembership(disk, home)
+  // This runs every few seconds, and validating reads four files and two signatures.
+  const file = toText((await disk.read(keyPath(home, 'membership'))) ?? alloc(0))
+  const isInUse = file.trim() === toZ32(identity.membership ?? alloc(0))
+  const stored = isInUse ? null : await readMembership(disk, home)
   if (stored !== null && !equal(stored.wire, identity.membership ?? alloc(0))) {
     const { slot } = stored.certificate
     log('membership-renewed', {

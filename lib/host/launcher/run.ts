@@ -2,8 +2,15 @@ import type { Log } from '../../core/base/ports.ts'
 import type { LaunchConfig, OutputListener } from './types.ts'
 import { Launcher } from './launcher.ts'
 
-/** Node flags for the daemon. A small young generation cuts resident memory from 130 to 90 MB. */
-export const daemonFlags: readonly string[] = ['--enable-source-maps', '--max-semi-space-size=1']
+/**
+ * Node flags for the daemon. A small young generation cuts resident memory from 130 to 90 MB, and
+ * its collections are too short to be worth waking other threads.
+ */
+export const daemonFlags: readonly string[] = [
+  '--enable-source-maps',
+  '--max-semi-space-size=1',
+  '--single-threaded-gc'
+]
 
 /**
  * Runs a home's launcher until it is stopped; SIGTERM and SIGINT drain the app first, and SIGUSR2

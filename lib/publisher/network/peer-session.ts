@@ -36,6 +36,8 @@ export interface SeedingTask {
 
 const flushMs = 10
 const CHECK_MS = 250
+/** An observer that has run for a while is a monitor, and holds no store for which others wait. */
+const MONITOR = { afterMs: 30 * SECOND, checkMs: SECOND }
 
 /**
  * A command's peer in a home that other commands may be using. Only one of them can have the store
@@ -129,8 +131,12 @@ export class PeerSession {
   async #keepUpdated(): Promise<void> {
     const { signal } = this.#closing
     let lastError = ''
+    const { clock } = this.publisher
+    const startedMs = clock.steadyMs()
     for (;;) {
-      await sleep(this.publisher.clock, lastError === '' ? CHECK_MS : 2 * SECOND, signal)
+      const isMonitor = this.#task === null && clock.steadyMs() - startedMs >= MONITOR.afterMs
+      const checkMs = isMonitor ? MONITOR.checkMs : CHECK_MS
+      await sleep(clock, lastError === '' ? checkMs : 2 * SECOND, signal)
       if (signal.aborted || this.#operation.signal.aborted) return
       try {
         await this.#update()

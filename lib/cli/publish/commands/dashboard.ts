@@ -22,6 +22,8 @@ import { sentences } from '../../../core/records/released-sentences.ts'
 
 /** Events wait this long after startup, so that they do not describe an outdated home. */
 const syncMs = 8 * SECOND
+/** How often a fleet without rollouts and problems is looked at. A request gets a current view. */
+const restMs = 5 * SECOND
 
 /** `dashboard`: serves the fleet's page and metrics, and calls the webhook, until it is stopped. */
 export async function dashboard(context: CommandContext): Promise<CommandResult> {
@@ -38,9 +40,18 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
   const webhook = webhookOptions && (await Webhook.open({ ...publisher, warn }, webhookOptions))
   return await withObserver(context, home, async ({ observer }) => {
     let data: DashboardData = { ...takeSnapshot(observer, authority.trustState), adoption: {} }
-    const server = await serveDashboard({ ...listen, read: () => data })
-    const { url } = server
     const startedMs = clock.steadyMs()
+    let lookedMs = startedMs
+    const look = (): DashboardData => {
+      lookedMs = clock.steadyMs()
+      const fleet = takeSnapshot(observer, authority.trustState, lookedMs - startedMs)
+      const adoption = recordAdoption(data.adoption, fleet)
+      return (data = { ...fleet, adoption, heldBack: heldBackByChannel(fleet) })
+    }
+    const read = (): DashboardData => (clock.steadyMs() - lookedMs > SECOND ? look() : data)
+    const server = await serveDashboard({ ...listen, read })
+    const { url } = server
+    let before = data
     const problemEvents = new ProblemEvents()
     let revokes = revokesVersion(authority.trustState)
     try {
@@ -52,25 +63,31 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
           revokes = revokesVersion(authority.trustState)
           await observer.load()
         }
-        const runsForMs = clock.steadyMs() - startedMs
-        const fleet = takeSnapshot(observer, authority.trustState, runsForMs)
-        if (webhook !== null && runsForMs >= syncMs) {
-          const sent = currentEvents(fleet, data).filter((event) => webhook.send(event))
+        const { trustState } = authority
+        const fleet = look()
+        const isSynced = lookedMs - startedMs >= syncMs
+        if (webhook !== null && isSynced) {
+          const sent = currentEvents(fleet, before).filter((event) => webhook.send(event))
           const isListed = sent.some(({ problems }) => problems !== undefined)
           const event = problemEvents.next(fleet, clock.steadyMs(), isListed)
           if (event !== null) webhook.send(event)
         }
         if (fleet.rollouts.some(({ state, failures }) => state === 'halted' || failures > 0))
           await recordFailures(publisher, authority.trustState, observer, observer.poll())
-        const adoption = recordAdoption(data.adoption, fleet)
-        data = { ...fleet, adoption, heldBack: heldBackByChannel(fleet) }
-        await sleep(clock, SECOND, signal)
+        before = fleet
+        const endMs = clock.steadyMs() + (isSynced && isAtRest(fleet) ? restMs : 0)
+        do await sleep(clock, SECOND, signal)
+        while (!signal.aborted && authority.trustState === trustState && clock.steadyMs() < endMs)
       }
       return { data: { url } }
     } finally {
       await Promise.all([server.close(), webhook?.close()])
     }
   })
+}
+
+function isAtRest({ problems, rollouts }: DashboardData): boolean {
+  return problems.length === 0 && rollouts.every(({ state }) => state === 'completed')
 }
 
 function readListenOptions({ flags }: CommandContext): Omit<ServerOptions, 'read'> {
