@@ -60,6 +60,11 @@ async function writeTree(
 
 async function copyFile(disk: Disk, from: string, at: string, entry: FileEntry): Promise<Bytes> {
   const hasher = new Hasher()
+  if (entry.size <= writeBufferBytes) {
+    const whole = await readExactly(disk, from, 0, entry.size)
+    await disk.create(at, whole, installedFileMode(entry))
+    return hasher.update(whole).final()
+  }
   await disk.create(at, alloc(0), 0o600)
   for (let offset = 0; offset < entry.size; offset += writeBufferBytes) {
     const size = Math.min(writeBufferBytes, entry.size - offset)

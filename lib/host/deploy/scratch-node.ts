@@ -21,7 +21,10 @@ import { signalGroup } from '../system/signal-group.ts'
 import { Deployer } from './deployer.ts'
 import type { DeployerOptions } from './deployer-options.ts'
 
-interface ScratchNodeOptions extends Pick<DeployerOptions, 'home' | 'runners' | 'local' | 'facts'> {
+interface ScratchNodeOptions extends Pick<
+  DeployerOptions,
+  'home' | 'runners' | 'local' | 'facts' | 'treeDisk'
+> {
   readonly clock: Clock
   readonly disk: Disk
   readonly log: Log
@@ -73,6 +76,7 @@ export class ScratchNode {
       runners,
       local,
       facts,
+      treeDisk: options.treeDisk ?? disk,
       release: (name) => (name === this.release ? artifact : null),
       onLost: noop
     })

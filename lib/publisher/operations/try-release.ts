@@ -20,6 +20,7 @@ import { ScratchNode } from '../../host/deploy/scratch-node.ts'
 import { mergeRunSpec, noLocalApp, type LocalApp } from '../../host/deploy/spec/runspec.ts'
 import { splitAddress } from '../../host/launcher/listening-sockets.ts'
 import { appNodeVersion } from '../../host/sandbox/jail/app-node.ts'
+import { batchDisk } from '../../host/system/batch-disk.ts'
 import { realDisk } from '../../host/system/disk.ts'
 import { errnoOf } from '../../host/system/system-errors.ts'
 import type { Operation, PublisherContext } from '../context.ts'
@@ -136,12 +137,14 @@ async function createNode(
   { scanned, local, home, onOutput }: NodeSetup
 ): Promise<ScratchNode> {
   const { folder, artifact } = scanned.file
-  const view = await viewInput(disk, folder, scanned.exclude)
+  // The copy is temporary, so it is never flushed.
+  const view = await viewInput(batchDisk(), folder, scanned.exclude)
   const { platform, arch } = process
   await disk.makeFolder(home, 0o700)
   return new ScratchNode({
     clock,
     disk: realDisk(),
+    treeDisk: disk,
     log: (event, facts) => out.detail(`${event} ${JSON.stringify(facts ?? {})}`),
     home,
     runners,

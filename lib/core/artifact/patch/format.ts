@@ -8,6 +8,7 @@ import {
   type StreamDescriptor,
   type PackedStream
 } from './stream-descriptor.ts'
+import { KEEP } from './tree-delta.ts'
 import { streamNames } from './streams.ts'
 import type { ByteRange } from './windows.ts'
 
@@ -75,6 +76,22 @@ export function encodePatch(patch: PatchContents): Bytes {
   const streams = patch.windows.flatMap((window) => window.streams)
   const payload = [patch.delta, ...streams].map(({ bytes }) => bytes)
   return concat([out.toBytes(), ...payload])
+}
+
+/** The patch that keeps every entry of a tree. */
+export function identityPatch(treeDigest: Bytes, entries: number): Bytes {
+  const ops = new ByteSink()
+  ops.varint(4 * entries + KEEP)
+  const desc = { rawSize: ops.size, codec: 0, packedSize: ops.size } as const
+  const delta = { desc, bytes: ops.toBytes() }
+  return encodePatch({
+    from: treeDigest,
+    to: treeDigest,
+    delta,
+    sourceSize: 0,
+    targetSize: 0,
+    windows: []
+  })
 }
 
 /**

@@ -2,13 +2,13 @@ import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import type { Clock, Disk } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import { copyTree } from '../../../core/artifact/copy-tree.ts'
 import {
   rankRoutes,
   type DownloadRoute,
   type ChainStep
 } from '../../../core/artifact/download-routes.ts'
 import { routeBlockBytes, type PatchIndexItem } from '../../../core/artifact/patch/core-index.ts'
+import { identityPatch } from '../../../core/artifact/patch/format.ts'
 import type { TreeWorker } from '../../../core/artifact/tree-worker.ts'
 import type { LocalTree } from '../../../core/artifact/unpack-patch.ts'
 import type { Artifact, CoreRef } from '../../../core/records/authority/release.ts'
@@ -160,13 +160,18 @@ export class TreeDownloader {
 
   /** A rollback or a repeated release has the files of an installed one. */
   async #tryCopy(): Promise<boolean> {
-    const { artifact, bases, into } = this.#request
+    const { artifact, bases, into, signal } = this.#request
     const same = bases.find(({ treeDigest }) => equal(treeDigest, artifact.treeDigest))
     if (same === undefined) return false
+    // As a patch, it links the files instead of writing them again.
+    const bytes = identityPatch(artifact.treeDigest, artifact.entries)
+    const read: PatchSource['read'] = async (offset, size) => bytes.subarray(offset, offset + size)
+    const patch = { size: bytes.byteLength, read }
     try {
-      await copyTree(this.#deps.disk, same.folder, { artifact, into })
+      await this.#deps.work.unpackPatch({ artifact, patch, from: same, into, signal })
       return true
     } catch (error) {
+      signal?.throwIfAborted()
       if (!isOtaError(error) || error.code === 'NO_SPACE') throw error
       this.#deps.log('way-failed', { route: 'copy', code: error.code, message: error.message })
       return false
