@@ -234,7 +234,7 @@ function decodeCached(value: Bytes): WindowStreams {
   return [read(control), read(zeros), read(differences), read(extra)]
 }
 
-const largeFileBytes = 8 * MIB
+const largeFileBytes = 2 * MIB
 /** More new bytes than this may have moved from anywhere, and are compared with all old files. */
 const maxUnpairedBytes = 64 * KIB
 
