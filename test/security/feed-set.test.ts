@@ -2,7 +2,7 @@
 import test, { type TestContext } from 'brittle'
 import { fromText, toHex, type Bytes } from '../../lib/core/base/bytes.ts'
 import { feedJunkBlocksMax } from '../../lib/core/base/limits.ts'
-import { feedKey } from '../../lib/net/feed/core-manager.ts'
+import { feedKey } from '../../lib/core/artifact/core-hasher.ts'
 import type { FeedAlarm } from '../../lib/net/feed/signer-feeds/feed-reader.ts'
 import type { ReleaseStore } from '../../lib/net/feed/release-store.ts'
 import { toZ32 } from '../../lib/core/trust/z32.ts'

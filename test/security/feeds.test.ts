@@ -1,6 +1,6 @@
 /** Store behaviour with forked, junk-filled, incomplete and dead feeds. */
 import test, { type TestContext } from 'brittle'
-import { feedKey } from '../../lib/net/feed/core-manager.ts'
+import { feedKey } from '../../lib/core/artifact/core-hasher.ts'
 import type { FeedAlarm } from '../../lib/net/feed/signer-feeds/feed-reader.ts'
 import { fromText, toHex, toText, type Bytes } from '../../lib/core/base/bytes.ts'
 import { feedJunkBlocksMax } from '../../lib/core/base/limits.ts'

@@ -6,6 +6,9 @@ import { hash } from '../trust/hash.ts'
 /** Hypercore's domain tag for manifests (the fourth entry of its `hypercore` namespace). */
 const manifestTag = fromHex('e64b7108eacce47cfc61ac850568f55f8b15b82ec5ed78c4ec597b036e2a1498')
 
+/** Hypercore's default namespace for a signer. */
+const signerNamespace = fromHex('4144eea531e483d54e0c14f4ca68e0644f355343ff6fcb0f005200e12cd747cb')
+
 /** A node of hypercore's flat tree. Leaf i has index 2i; parents have the odd indices. */
 export interface MerkleNode {
   readonly index: number
@@ -76,6 +79,14 @@ function u64(value: number): Bytes {
 /** Hashes the manifest: version 1, prologue flag, BLAKE2b, quorum 0, no signers. The core cannot grow or fork. */
 export function staticCoreKey(treeHash: Bytes, blocks: number): Bytes {
   return hash([manifestTag, Uint8Array.of(1, 2, 0, 0, 0), treeHash, hypercoreUint(blocks)])
+}
+
+/**
+ * The key of the feed written by the signer with this public key. Its manifest has version 1, no
+ * flags, BLAKE2b, quorum 1 and one Ed25519 signer.
+ */
+export function feedKey(publicKey: Bytes): Bytes {
+  return hash([manifestTag, Uint8Array.of(1, 0, 0, 1, 1, 0), signerNamespace, publicKey])
 }
 
 /** Encodes an integer as in hypercore's manifest. */

@@ -6,11 +6,6 @@ import { noop } from '../../core/base/noop.ts'
 import { KeyedMutex } from '../../core/base/queue.ts'
 import { translateStoreError, withStoreErrors } from './store-errors.ts'
 
-/** The key of the feed written by the signer with this public key. */
-export function feedKey(publicKey: Bytes): Bytes {
-  return Hypercore.key({ version: 1, signers: [{ publicKey }] })
-}
-
 interface CoreManagerOptions {
   /** If false, only cores with an active session are served. */
   readonly servesAll?: boolean

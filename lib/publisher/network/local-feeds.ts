@@ -1,5 +1,5 @@
 import { alloc, equal, type Bytes } from '../../core/base/bytes.ts'
-import { feedKey } from '../../net/feed/core-manager.ts'
+import { feedKey } from '../../core/artifact/core-hasher.ts'
 import { normaliseEntries } from '../../core/records/authority/signature-entries.ts'
 import { encodeStatement, type Entry } from '../../core/records/authority/statement.ts'
 import type { PublisherContext, OperationOptions } from '../context.ts'

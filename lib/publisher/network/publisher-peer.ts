@@ -12,7 +12,7 @@ import { statusRecordsMax } from '../../core/records/frames/status.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { Pool } from '../../core/evidence/pool.ts'
 import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
-import { ReleaseStore } from '../../net/feed/release-store.ts'
+import type { ReleaseStore } from '../../net/feed/release-store.ts'
 import type { HostPort } from '../../net/gossip/discovery/peer-address.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import type { PublisherContext } from '../context.ts'
@@ -183,7 +183,9 @@ export class PublisherPeer extends Resource {
     const { clock, random, disk, paths } = this.#publisher
     const options = { disk, folder: paths.store, uploadBytesPerSecond: this.#uploadBytesPerSecond }
     const cipherOf = publisherCiphers(this.#publisher, this.#authority)
-    this.#store = new ReleaseStore(clock, random, this.#log, { ...options, cipherOf })
+    // Commands that only observe do not load hypercore's storage.
+    const { ReleaseStore: Store } = await import('../../net/feed/release-store.ts')
+    this.#store = new Store(clock, random, this.#log, { ...options, cipherOf })
     await this.#ownConnected(this.#store)
       .ready()
       .catch((cause: unknown) => {

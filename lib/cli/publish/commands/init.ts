@@ -1,3 +1,4 @@
+import { feedKey } from '../../../core/artifact/core-hasher.ts'
 import { shellQuote } from '../../../core/base/shell.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { DAY } from '../../../core/base/units.ts'
@@ -225,7 +226,6 @@ async function newSoloKey(
   if (context.dryRun) throw new OtaError('USAGE', `--dry-run cannot create key "${label}"`)
   const passphrase = await newPassphrase(context, label)
   try {
-    const { feedKey } = await import('../../../net/feed/core-manager.ts')
     const memory = keyMemory(context)
     await createKey(publisher, { label, passphrase, memory, feedKeyOf: feedKey, external: null })
     return await unlockKey(publisher, label, passphrase)

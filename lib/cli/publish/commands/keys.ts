@@ -1,4 +1,5 @@
 /** The `keys` commands. */
+import { feedKey } from '../../../core/artifact/core-hasher.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
@@ -36,7 +37,6 @@ export async function keysNew(context: CommandContext): Promise<CommandResult> {
   const external = await readExternalKey(context, publisher)
   if (context.dryRun)
     return { data: { label, card: path }, message: `would create key "${label}" and write ${path}` }
-  const { feedKey } = await import('../../../net/feed/core-manager.ts')
   const passphrase = await newPassphrase(context, label)
   try {
     const request = { label, passphrase, memory, feedKeyOf: feedKey, external }

@@ -8,7 +8,7 @@ import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { CoreHasher } from '../../../../lib/core/artifact/core-hasher.ts'
+import { CoreHasher, feedKey } from '../../../../lib/core/artifact/core-hasher.ts'
 import { fromHex, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { KIB } from '../../../../lib/core/base/units.ts'
 import { CoreManager } from '../../../../lib/net/feed/core-manager.ts'
@@ -230,4 +230,9 @@ test('an inactive session replicates only on the given streams', async (t) => {
   t.ok(await core.get(0, { timeout: 60_000 }))
   while (core.peers.length < 8) await sleep(10)
   t.is(core.peers.length, 8)
+})
+
+test("a feed's key is that of hypercore's manifest with one signer", (t) => {
+  const publicKey = fromHex('07'.repeat(32))
+  t.is(toHex(feedKey(publicKey)), toHex(Hypercore.key({ version: 1, signers: [{ publicKey }] })))
 })

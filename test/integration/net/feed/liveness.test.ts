@@ -1,6 +1,6 @@
 /** Detection of signer feeds that have gone silent. */
 import test from 'brittle'
-import { feedKey } from '../../../../lib/net/feed/core-manager.ts'
+import { feedKey } from '../../../../lib/core/artifact/core-hasher.ts'
 import type { FeedAlarm } from '../../../../lib/net/feed/signer-feeds/feed-reader.ts'
 import { ReleaseStore } from '../../../../lib/net/feed/release-store.ts'
 import {

@@ -2,7 +2,7 @@
 import { cp } from 'node:fs/promises'
 import test from 'brittle'
 import type { ReleaseStore } from '../../../../lib/net/feed/release-store.ts'
-import { feedKey } from '../../../../lib/net/feed/core-manager.ts'
+import { feedKey } from '../../../../lib/core/artifact/core-hasher.ts'
 import { fromText, toHex, toText } from '../../../../lib/core/base/bytes.ts'
 import { KIB } from '../../../../lib/core/base/units.ts'
 import { disk } from '../../../support/core/artifact/trees.ts'

@@ -1,7 +1,7 @@
 /** Tests who learns node names and labels in a private network. */
 import test, { type TestContext } from 'brittle'
 import { fromHex, fromText, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
-import { feedKey } from '../../../../lib/net/feed/core-manager.ts'
+import { feedKey } from '../../../../lib/core/artifact/core-hasher.ts'
 import { linkKeyInput } from '../../../../lib/net/gossip/channel.ts'
 import { proveFeedKey } from '../../../../lib/net/gossip/signer-proof.ts'
 import { withRouteAliases } from '../../../../lib/net/gossip/status/route-names.ts'
