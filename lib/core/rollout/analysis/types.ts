@@ -72,8 +72,8 @@ export interface AnalysisView {
   /**
    * What regressed: `errors`, `errors on paths that never worked`, `4xx or empty responses`,
    * `unanswered requests`, `p50 latency`,
-   * `p95 latency`, `p99 latency`, `metric NAME`, `error output`, `worker activity`, `verify` or
-   * `peer test`; otherwise null.
+   * `p95 latency`, `p99 latency`, `metric NAME`, `error output`, `worker activity`, `verify`,
+   * `peer test` or `cut-off`; otherwise null.
    */
   readonly signal: string | null
   /** The route on which it regressed, if only one is known to be affected. */
