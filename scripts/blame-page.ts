@@ -6,6 +6,7 @@ import { cutOffRows } from '../lib/core/blame/cut-off-rows.ts'
 import { machineRows } from '../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../lib/core/blame/other-rows.ts'
 import { processRows } from '../lib/core/blame/process-rows.ts'
+import { worseReadingRows } from '../lib/core/blame/reading-rows.ts'
 import { releaseCommandRows } from '../lib/core/blame/release-command-rows.ts'
 import { missingRiseRows, standstillRows } from '../lib/core/blame/standstill-rows.ts'
 import { turnRows } from '../lib/core/blame/turn-rows.ts'
@@ -80,6 +81,8 @@ export function blamePage(describe: Describe): Row {
     ...section(standstillRows, 'StandstillFacts', describe),
     '### A reading that has yet to rise',
     ...section(missingRiseRows, 'MissingRiseFacts', describe),
+    '### A reading that is worse',
+    ...section(worseReadingRows, 'WorseReadingFacts', describe),
     '### Several members with one symptom',
     ...section(turnRows, 'TurnFacts', describe),
     '### A node that has lost all peers',

@@ -288,6 +288,7 @@ function blame(path: string): Row {
     'standstill',
     'turn',
     'cut-off',
+    'reading',
     'attempt',
     'release-command',
     'other'

@@ -29,6 +29,8 @@ export interface AttemptFacts {
   readonly hasHadTurn: boolean
   /** A check that `ota.json` declares has failed on the old version for a whole period. */
   readonly isDeclared: boolean
+  /** A declared reading is worse here, and on most of the other members that run the release. */
+  readonly areMostWorse: boolean
   /** The old version showed the same finding before the release began on any node. */
   readonly predatesRelease: boolean
   /** The rollout is complete, or the signers have widened it to all nodes. */
@@ -219,6 +221,15 @@ const whenBothFail: readonly AttemptRow[] = [
     fault: 'outage',
     explanation:
       'The previous version fails too, so the node assumes an outage and does not blame the release.'
+  },
+  // The upgraded members may be what keeps the old version's reading down.
+  {
+    name: 'readings-worse-on-most',
+    when: { signal: 'metric', oldVersion: 'fails', course: 'lasting', areMostWorse: true },
+    action: 'wait',
+    fault: 'outage',
+    explanation:
+      'The reading is worse on the previous version too, and on most upgraded members, so the node cannot tell the cause and waits for a recovery or for the signers.'
   },
   // A restart or a lull can change a reading for good.
   {

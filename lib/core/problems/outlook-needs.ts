@@ -21,6 +21,7 @@ import { awaitedRise } from './outlook-waits.ts'
 import { nextWiden, remedy, type Remedy } from './remedy.ts'
 import type { NeedCause, Problem } from './types.ts'
 import { waitOfKind } from '../rollout/state/wait.ts'
+import { hasUnclearReading } from './unresolved-findings.ts'
 
 interface Need {
   readonly cause: NeedCause
@@ -36,6 +37,7 @@ export function findNeed(facts: OutlookFacts): Need | null {
     suspension(facts) ??
     openFailures(facts) ??
     brokenRollback(facts) ??
+    unclearReading(facts) ??
     cutOff(facts) ??
     finding(facts) ??
     approval(facts)
@@ -176,6 +178,17 @@ function cutOff(facts: OutlookFacts): Need | null {
   const text = `${namesOf(nodes)} lost all peers with it twice, and only a person can tell whether it is the cause`
   const remedies = [abort(facts), inspectFailure(facts), widen(facts, 'if the link was at fault')]
   return { cause: 'question', text, remedies }
+}
+
+/** A reading is worse on upgraded members, and the old version has not helped or cannot be tested. */
+function unclearReading(facts: OutlookFacts): Need | null {
+  const problems = problemsWith(facts, 'reading')
+  const [first] = problems
+  const isTested = problems.length > 1 && problems.some(({ severity }) => severity === 'critical')
+  const isUnclear = isTested || facts.nodes.some((node) => hasUnclearReading(node, facts.release))
+  if (first === undefined || !isUnclear) return null
+  const text = 'a reading is worse since it began, and Upswell cannot tell whether it is the cause'
+  return { cause: 'question', text, remedies: first.remedies }
 }
 
 /** A node keeps the release, but does not pass it. Without such a problem, a check is only pending. */

@@ -24,6 +24,7 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
   if (finding?.state === 'variables') return variablesQuestion(subject, found)
   if (finding?.state === 'standstill') return standstill(subject, found)
   if (finding?.state === 'unconfirmed') return unconfirmedReading(subject, release, found)
+  if (finding?.state === 'worse') return worseReading(subject, found)
   // During a rollback, the node's release is already the previous one, which the finding is not about.
   if (node.state === 'rolling-back' && node.target !== release) return null
   const facts = channel.releases.find((one) => one.release === release)
@@ -67,6 +68,32 @@ function standstill(subject: Subject, text: string): Omit<Problem, 'channel' | '
     text: `${text}, so the node keeps its version`,
     figure: null,
     remedies: [showOutput(subject, 'to find the cause'), ...undoChange(subject)]
+  }
+}
+
+/** A test of the old version is a problem of its own, until it has ended without an answer. */
+function worseReading(subject: Subject, found: string): Omit<Problem, 'channel' | 'node'> | null {
+  const { node, channel } = subject
+  const { release, step } = node.faults?.turn ?? {}
+  const facts = channel.releases.find((one) => one.release === release)
+  const isUnclear = step === 'outage' && node.release !== release
+  if (release === undefined || (node.release !== release && !isUnclear)) return null
+  const label = labelOf(channel, release)
+  const text = isUnclear
+    ? `${found} to ${label}, also after a return to the old version, so Upswell cannot tell whether the release is the cause`
+    : `${found} to ${label}, so its pass is suspended`
+  const accept = remedy('to accept that', { kind: 'widen', release })
+  const answers = [
+    goForward(subject, release) ?? abort(subject, release),
+    ...(facts?.isPaused === true ? [] : [accept])
+  ]
+  return {
+    kind: 'reading',
+    severity: isUnclear ? 'critical' : 'warning',
+    release,
+    text,
+    figure: null,
+    remedies: facts?.isAborted === true ? [showOutput(subject, 'to see its output')] : answers
   }
 }
 

@@ -70,8 +70,22 @@ export class UnresolvedFindings {
   }
 }
 
+/** By then a test of the old version has begun, or has ended with new readings. */
+const unclearReadingMs = 15 * MINUTE
+
+/** Whether a worse reading suspends the node's pass until it recovers or the signers answer. */
+export function hasUnclearReading(
+  { faults }: Pick<ReportingNode, 'faults'>,
+  release: string
+): boolean {
+  const { finding, turn } = faults ?? {}
+  if (finding?.state !== 'worse' || turn?.release !== release) return false
+  return ['worse', 'outage'].includes(turn.step) && turn.forMs >= unclearReadingMs
+}
+
 function hasUnexplainedFailure({ faults, rollout }: ReportingNode, release: string): boolean {
-  if (faults?.unexplained?.release === release) return true
+  if (faults?.unexplained?.release === release || hasUnclearReading({ faults }, release))
+    return true
   return rollout?.release === release && faults?.regression?.findingKind === 'ambiguous-test'
 }
 

@@ -129,6 +129,7 @@ export type NodeFaults = {
      * `question` or `variables` while the node asks the signers about a guess. Once a newer release is
      * the target, `hold` for another finding that only blocked the rollout, and else `regressed`.
      * `standstill` and `unconfirmed` are about a declared reading, despite which the node keeps its release.
+     * `worse`: such a reading suspends the node's pass of the release that `turn` names.
      */
     readonly state: string
     readonly text: string
@@ -149,7 +150,7 @@ export type NodeFaults = {
   /** How far the node has come in finding out whose fault a symptom is. Other members wait for that. */
   readonly turn?: {
     readonly release: string
-    /** `failing`, `waiting`, `testing`, `outage`, `works`, `retrying`, `passed` or `failed`. */
+    /** `failing`, `worse`, `waiting`, `testing`, `outage`, `works`, `retrying`, `passed` or `failed`. */
     readonly step: string
     /** In whole minutes. */
     readonly forMs: number

@@ -149,6 +149,7 @@ function networkFacts(
     peers: peers.length,
     nameOf: (key) => gossip.status?.table.nameOf(key) ?? null,
     holdOf: (key) => gossip.status?.table.holdOf(key) ?? null,
+    suspendersOf: (release) => gossip.status?.table.suspendersOf(release) ?? [],
     versionOf: (key) => gossip.status?.table.versionOf(key) ?? null,
     responsibilities: () => gossip.status?.table.responsibilities(),
     countFollowers: (channel) => gossip.status?.table.countFollowers(channel) ?? 0,

@@ -138,7 +138,13 @@ export interface NodeDeps {
       readonly status?: {
         readonly table: Pick<
           StatusTable,
-          'nameOf' | 'holdOf' | 'versionOf' | 'list' | 'responsibilities' | 'countFollowers'
+          | 'nameOf'
+          | 'holdOf'
+          | 'suspendersOf'
+          | 'versionOf'
+          | 'list'
+          | 'responsibilities'
+          | 'countFollowers'
         >
         /** Publishes this node's status if it has changed. */
         refresh?(): void

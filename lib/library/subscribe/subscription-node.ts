@@ -407,6 +407,7 @@ export class SubscriptionNode extends Resource {
       },
       network: {
         peers: observed.peers.length,
+        suspendersOf: (release) => gossip.status.table.suspendersOf(release),
         countFollowers: (channel) => gossip.status.table.countFollowers(channel),
         settledSince: (sinceMs, peers) => gossip.settled(steadyMs - (nowMs - sinceMs), peers),
         coverage: (release, resume) => gossip.coverage(release, resume),

@@ -21,7 +21,10 @@ function isDeciding(node: NodeRow, release: string): boolean {
   // Its operator has ruled out a further attempt, so it would never decide.
   if (state === 'held' && node.release !== release) return false
   if (faults.unexplained?.release === release) return true
-  if (faults.turn?.release === release && ['failing', 'waiting'].includes(faults.turn.step))
+  if (
+    faults.turn?.release === release &&
+    ['failing', 'worse', 'waiting'].includes(faults.turn.step)
+  )
     return true
   if (faults.regression !== undefined && (rollout?.release ?? target) === release) return true
   if (state === 'rolling-back' && node.release === release) return true

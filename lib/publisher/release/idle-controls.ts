@@ -7,7 +7,7 @@ import { hasPassed, isRetrying } from '../../core/evidence/reports/reporter.ts'
 import { outcomeOf, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { toShortZ32 } from '../../core/trust/z32.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { WidenTarget } from '../drafts/control.ts'
 import { intermittentProgress } from '../../core/rollout/outcome/intermittent-progress.ts'
 import { networkRules } from '../../core/evidence/modes.ts'
@@ -52,6 +52,14 @@ function reportsFinding({ statuses }: ControlledFleet, { id }: ReleaseFacts): bo
       running !== null &&
       equal(running, id) &&
       (reason?.code === analysisCodes.hold || faults?.finding !== undefined)
+  )
+}
+
+/** A widen accepts the reading, even after the rollout. */
+function reportsWorseReading({ statuses }: ControlledFleet, { id }: ReleaseFacts): boolean {
+  return statuses.some(
+    ({ report: { faults } }) =>
+      faults?.finding?.state === 'worse' && faults.turn?.release === toZ32(id)
   )
 }
 
@@ -105,6 +113,7 @@ export function whyWidenMovesNothing(
   const outcome = facts.first ? 'completed' : outcomeOf('known', fleet, facts)
   const lacking = lackingNodes(fleet, facts)
   const isWaiting = lacking.some(waitsToRetry)
+  if (outcome !== 'halted' && !facts.paused && reportsWorseReading(fleet, facts)) return null
   // Any widen ends the plan's `followerSpread`, and `--all` also the spread by their number.
   const movesFollowers =
     (target === 'all' || followerSpreadOf(facts.rollout.policy) > 0) &&

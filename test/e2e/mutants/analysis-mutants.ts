@@ -56,6 +56,40 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
     edits: [['core/rollout/analysis/activity.js', 'return isUnexplained ||', 'return true ||']],
     search: 'workers'
   },
+  'reading-keeps-pass': {
+    description: 'a reading that has become worse does not suspend the pass',
+    edits: [
+      ['core/rollout/analysis/declared/worse-reading.js', 'isClearlyWorse(one, seen)', 'false']
+    ],
+    search: 'readings'
+  },
+  'reading-excused-by-upgraded': {
+    description: 'nodes on the same release show that a change is general',
+    edits: [
+      [
+        'daemon/node/peers/peer-checks.js',
+        'old: where(false)',
+        'old: [...where(false), ...where(true)]'
+      ]
+    ],
+    search: 'readings'
+  },
+  'reading-tested-by-all': {
+    description: 'every member with a worse reading tests the old version',
+    edits: [
+      [
+        'core/rollout/analysis/declared/observe.js',
+        "row.action === 'wait' ? waiting : null",
+        'null'
+      ]
+    ],
+    search: 'readings'
+  },
+  'reading-forgotten': {
+    description: 'a reading that is worse on most upgraded members becomes the usual one',
+    edits: [['core/rollout/analysis/turns.js', '2 * worse.length > upgraded.length', 'false']],
+    search: 'readings'
+  },
   'analysis-errors': {
     description: 'the canary analysis ignores failed requests',
     edits: [[signals, 'errorKind(all, margins.errors),', '']],

@@ -27,6 +27,7 @@ import { drawSupersededHistory } from '../../support/histories/superseded-histor
 import { playVariables, playVariablesInOutage } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
 import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
+import { playWorseReading } from '../../support/histories/worse-history.ts'
 import { play } from '../../support/histories/world.ts'
 
 export const searches = {
@@ -52,6 +53,7 @@ export const searches = {
   orders: playOrdersAlone,
   proof: async (seed: number) => (await playProof(drawProofHistory(seed))).violation,
   quits: async (seed: number) => (await playUpdaters(lastSeedWithoutQuits + seed)).violation,
+  readings: playWorseReading,
   superseded: async (seed: number) =>
     (await play(drawSupersededHistory(seed))).violation?.message ?? null,
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,

@@ -5,6 +5,7 @@ import { cutOffRows } from '../../../lib/core/blame/cut-off-rows.ts'
 import { machineRows } from '../../../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../../../lib/core/blame/other-rows.ts'
 import { processRows } from '../../../lib/core/blame/process-rows.ts'
+import { worseReadingRows } from '../../../lib/core/blame/reading-rows.ts'
 import { releaseCommandRows } from '../../../lib/core/blame/release-command-rows.ts'
 import { missingRiseRows, standstillRows } from '../../../lib/core/blame/standstill-rows.ts'
 import { turnRows } from '../../../lib/core/blame/turn-rows.ts'
@@ -22,6 +23,7 @@ export const tables: readonly (readonly Row[])[] = [
   standstillRows,
   attemptRows,
   cutOffRows,
+  worseReadingRows,
   turnRows,
   missingRiseRows,
   releaseCommandRows,

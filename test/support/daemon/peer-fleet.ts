@@ -21,9 +21,13 @@ import {
   type Movements
 } from '../../../lib/core/rollout/analysis/declared/movement.ts'
 import { abstains, type UnreadMetric } from '../../../lib/core/rollout/analysis/declared/checks.ts'
-import { standstillHold } from '../../../lib/core/rollout/analysis/declared/text.ts'
+import {
+  standstillHold,
+  worseReadingText
+} from '../../../lib/core/rollout/analysis/declared/text.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
 import { emptySample } from '../../../lib/core/rollout/analysis/sample.ts'
+import { stepOf, type OtherMember } from '../../../lib/core/rollout/analysis/turns.ts'
 import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
 import { analysisSettings } from '../../../lib/core/rollout/plan/analysis-settings.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
@@ -129,6 +133,7 @@ export class Member {
   readonly #checks: PeerChecks
   #totals = { count: 0, sum: 0, sumOfSquares: 0 }
   #window = noReadings
+  #step = { name: '', sinceMs: 0 }
 
   constructor(fleet: PeerFleet, index: number) {
     this.#fleet = fleet
@@ -160,7 +165,20 @@ export class Member {
   /** Whether it has a result, and does not block the rollout. */
   get hasSucceeded(): boolean {
     const { analysis } = this
-    return analysis !== undefined && hasPassed(analysis) && standstillHold(analysis) === null
+    if (analysis === undefined || this.isWorse) return false
+    return hasPassed(analysis) && standstillHold(analysis) === null
+  }
+
+  /** Whether its status lists a worse reading. */
+  get isWorse(): boolean {
+    return this.analysis !== undefined && worseReadingText(this.analysis) !== null
+  }
+
+  /** What its status tells `reader`. */
+  statusFor(reader: Member): OtherMember {
+    const { name: step, sinceMs } = this.#step
+    const isAhead = this.index < reader.index
+    return { step, stepMs: this.#fleet.ms - sinceMs, ageMs: 0, runsRelease: this.isNew, isAhead }
   }
 
   /** Whether its success lets more than one further node upgrade. */
@@ -258,7 +276,13 @@ export class Member {
         isCompleted,
         isOutageFix,
         isHotfix,
-        widenAgeMs: ms - widenedMs
+        widenAgeMs: ms - widenedMs,
+        members: () => ({
+          others: this.#fleet.members
+            .filter((one) => one !== this && shared.pool.memberOf(one.pair.key) !== null)
+            .map((one) => one.statusFor(this)),
+          isOpenNetwork: world.isOpen === true
+        })
       },
       ...this.#checks.takeWindow()
     }
@@ -322,6 +346,9 @@ export class Member {
   #update(attempt: driver.Attempt | null): void {
     this.store.canary = { ...this.store.canary, attempt }
     this.hasPassed ||= attempt?.analysis.state === 'passed'
+    const { policy, ms } = this.#fleet
+    const name = (attempt && stepOf(attempt.analysis, analysisSettings(policy), true)) ?? ''
+    if (name !== this.#step.name) this.#step = { name, sinceMs: ms }
     this.#checks.follow(attempt)
   }
 }

@@ -209,6 +209,7 @@ export class Process {
     table: {
       nameOf: () => null,
       holdOf: () => null,
+      suspendersOf: () => [],
       versionOf: (key: Bytes) => (this.#isSilent(key) ? null : VERSION),
       list: () => [],
       responsibilities: () => noResponsibilities,

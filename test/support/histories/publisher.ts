@@ -145,6 +145,7 @@ export function observerOf(
     estimatedNodes: 0,
     list: statuses,
     holdOf: () => null,
+    suspendersOf: () => [],
     versionOf: () => VERSION,
     responsibilities: () => undefined
   }

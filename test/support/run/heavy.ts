@@ -57,6 +57,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/core/rollout/plan-fields.test.ts',
   'test/unit/core/rollout/prefetch.test.ts',
   'test/unit/core/rollout/progress/resource-hold.test.ts',
+  'test/unit/core/rollout/progress/suspended-pass.test.ts',
   'test/unit/core/rollout/small-plan.test.ts',
   'test/unit/core/rollout/state/maintenance-windows.test.ts',
   'test/unit/core/rollout/strata.test.ts',

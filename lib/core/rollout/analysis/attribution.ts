@@ -8,6 +8,7 @@ import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, type Analysis } from './analysis.ts'
 import { blameFor, blameSignalOf, isIgnored, type AnalysisContext } from './finding.ts'
 import { compareWithBaseline, isMeasurable } from './measuring.ts'
+import { areMostWorse, noMembers } from './turns.ts'
 
 /** Whether the version that serves shows the regression; null while that is unknown. */
 export type Recovery = 'recovered' | 'affected' | null
@@ -120,6 +121,7 @@ export function judge(
     signal,
     mayHaveBrokenOld: context.hasReleaseCommand,
     predatesRelease: before.earlierFaults.includes(before.signal ?? ''),
+    areMostWorse: Boolean(before.declared?.worse) && areMostWorse(context.members?.() ?? noMembers),
     isWidened: context.isWidened,
     isCompleted: context.isCompleted,
     isWaived: isIgnored(signal, context),

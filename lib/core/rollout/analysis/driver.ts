@@ -35,7 +35,13 @@ import {
 } from './attribution.ts'
 import { recordSample, samplesOf, surveyOf, withoutLaterRoutes } from './baseline.ts'
 import { noCoverage, withCoverage } from './coverage.ts'
-import { beginDeclared, hasOpenPause, type Declaration } from './declared/checks.ts'
+import {
+  beginDeclared,
+  followsReadings,
+  hasOpenPause,
+  withoutFollowing,
+  type Declaration
+} from './declared/checks.ts'
 import { noMovements, withMovements, type Movements } from './declared/movement.ts'
 import {
   attributeDeclared,
@@ -169,10 +175,8 @@ export function followInstallation(canary: Canary, installation: Installation): 
   if (analysis.state === 'regressed')
     return { ...attempt, analysis: afterRollback(analysis, installation.context(attempt)) }
   if (!isWatching(analysis)) return attempt
-  return {
-    ...attempt,
-    analysis: { ...enter(analysis, analysis.state), ...endedChecks, gross: null }
-  }
+  const ended = { ...endedChecks, gross: null, declared: withoutFollowing(analysis.declared) }
+  return { ...attempt, analysis: { ...enter(analysis, analysis.state), ...ended } }
 }
 
 function beginAttempt(
@@ -249,9 +253,8 @@ export function withoutSplit(attempt: Attempt, settings: AnalysisSettings): Atte
 /** Whether a version that has its result is still compared with the old one. */
 function isWatching(analysis: Analysis): boolean {
   const watchesRequests = analysis.watchMs > 0 || analysis.gross !== null
-  return (
-    hasPassed(analysis) && (watchesRequests || hasProcessChecks(analysis) || hasOpenPause(analysis))
-  )
+  const watchesReadings = hasOpenPause(analysis) || followsReadings(analysis)
+  return hasPassed(analysis) && (watchesRequests || hasProcessChecks(analysis) || watchesReadings)
 }
 
 function hasProcessChecks({ resources, outputs, activity }: Analysis): boolean {
@@ -264,6 +267,7 @@ export function nextWindowMs(analysis: Analysis, settings: AnalysisSettings): nu
   if (!isWatching(analysis)) return null
   if (analysis.activity !== null || holdOf(analysis) !== null) return settings.windowMs
   if (analysis.waitedMs !== null || hasFreshFailures(analysis, settings)) return settings.windowMs
+  if (followsReadings(analysis)) return settings.windowMs
   // Without traffic, the check of resources is all that precedes the node's report.
   const isYoung = (analysis.resources?.ageMs ?? Infinity) < settings.periodMs
   return isYoung && analysis.watchMs === 0 ? settings.windowMs : settings.watchWindowMs

@@ -8,12 +8,14 @@ import { isFailingGrossly } from './gross-failure.ts'
 
 /**
  * - `failing`: a gross failure may have begun.
+ * - `worse`: a declared reading is clearly worse than before the upgrade.
  * - `waiting`: the node wants to test the old version, and waits for its turn.
  * - `testing`, then `outage` or `works`: that test, and its result.
  * - `retrying`, then `passed` or `failed`: the second attempt, and its result.
  */
 export type Step =
   | 'failing'
+  | 'worse'
   | 'waiting'
   | 'testing'
   | 'outage'
@@ -64,6 +66,17 @@ export function stepOf(
   settings: AnalysisSettings,
   isRetryDue: boolean
 ): Step | null {
+  const isWorse = Boolean(analysis.declared?.worse) && analysis.state !== 'inconclusive'
+  const step = stepInTest(analysis, settings, isRetryDue)
+  if (!isWorse || analysis.state === 'failed') return step
+  return step === null || step === 'failing' || step === 'passed' ? 'worse' : step
+}
+
+function stepInTest(
+  analysis: Analysis,
+  settings: AnalysisSettings,
+  isRetryDue: boolean
+): Step | null {
   const { state, confirmations, attempt, waitedMs, question, ageMs } = analysis
   // A node without peers takes no turns, and its test says nothing about their symptoms.
   if (analysis.signal === cutOffSignal) return null
@@ -82,31 +95,51 @@ export function stepOf(
   return attempt > 1 || state === 'outage' || state === 'retrying' ? 'outage' : 'testing'
 }
 
-function isHeard({ step, stepMs, ageMs, runsRelease }: OtherMember): boolean {
+function isHeard({ step, stepMs, ageMs, runsRelease }: OtherMember, checkMs = 0): boolean {
   if (step === 'passed' || step === 'failed' || step === '') return ageMs < times.resultMs
-  if (step === 'testing') return stepMs + ageMs < times.silentMs
+  if (step === 'testing') return Math.max(0, stepMs - checkMs) + ageMs < times.silentMs
   return ageMs < times.silentMs && (step !== 'retrying' || runsRelease || stepMs < times.startMs)
 }
 
+/** Whether a reading is worse on most of the other members that run the release. */
+export function areMostWorse({ others, isOpenNetwork }: Members): boolean {
+  const upgraded = others.filter((one) => one.runsRelease)
+  const worse = upgraded.filter((one) => ['worse', 'waiting'].includes(one.step) && isHeard(one))
+  return !isOpenNetwork && 2 * worse.length > upgraded.length
+}
+
+interface Symptom {
+  /** Its age. */
+  readonly lastedMs: number
+  /** The length of the window. */
+  readonly durationMs: number
+  /**
+   * For a reading: how long its check can take on the old version. No second member repeats that, since the
+   * signers are asked.
+   */
+  readonly checkMs?: number
+}
+
 /**
- * Call it instead of acting on a finding, in each window that has one. `lastedMs` is the age of the symptom.
+ * Call it instead of acting on a finding, in each window that has one.
  * The node rolls back if the row says so, and else keeps `waiting` as its analysis.
  */
 export function awaitTest(
   analysis: Analysis,
-  { lastedMs, durationMs }: { readonly lastedMs: number; readonly durationMs: number },
+  { lastedMs, durationMs, checkMs }: Symptom,
   { others, isOpenNetwork }: Members
 ): { readonly row: TurnRow; readonly waiting: Analysis } {
   const waitedMs = analysis.waitedMs === null ? 0 : analysis.waitedMs + durationMs
   // A further attempt belongs to this node's own test.
   const isTester = analysis.state === 'measuring' && analysis.attempt > 1
-  const heard = isTester ? [] : others.filter(isHeard)
+  const heard = isTester ? [] : others.filter((one) => isHeard(one, checkMs))
   const has = (step: Step): boolean => heard.some((one) => one.step === step)
   // An outage from before the symptom is that member's own.
   const witnesses = heard.filter(
     ({ step, stepMs }) => step === 'outage' && stepMs <= lastedMs + times.silentMs
   )
-  const isOutage = witnesses.length > (waitedMs < times.oneWitnessMs ? 0 : 1)
+  const isOutage =
+    witnesses.length > (waitedMs < times.oneWitnessMs || checkMs !== undefined ? 0 : 1)
   const found: readonly [TurnFacts['others'], boolean][] = [
     ['failed', has('failed') && !isOpenNetwork],
     ['retrying', has('retrying') && !isOpenNetwork],
@@ -133,7 +166,7 @@ export function awaitSecondAttempt(
   { others, isOpenNetwork }: Members,
   settings: AnalysisSettings
 ): TurnRow {
-  const heard = others.filter(isHeard)
+  const heard = others.filter((one) => isHeard(one))
   const has = (step: Step): boolean => heard.some((one) => one.step === step)
   const found: readonly [TurnFacts['others'], boolean][] = [
     ['failed', has('failed')],

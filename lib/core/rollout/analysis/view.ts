@@ -98,10 +98,11 @@ export function describeQuestion({ text, limitMs }: BlockingFinding): string {
 
 function stateText(analysis: Analysis, regression: string, unmeasured: string | null): string {
   const { state, method, attempt, confirmations, waitedMs, decidedBy } = analysis
+  const symptom = analysis.gross?.isWaiting === true ? 'requests fail' : 'a reading is worse'
   if (waitedMs !== null)
     return decidedBy === 'outage-elsewhere'
-      ? 'requests fail, and the old version fails too on another member: waiting for recovery'
-      : 'requests fail: waiting for one member to check the old version'
+      ? `${symptom}, and the old version fails too on another member: waiting for recovery`
+      : `${symptom}: waiting for one member to check the old version`
   const texts: Record<AnalysisState, string> = {
     measuring: `measuring${method === 'split' ? ' with split traffic' : ''}${attempt > 1 ? `, attempt ${attempt}` : ''}`,
     regressed: `${regression}, not rolled back`,
@@ -139,7 +140,7 @@ function verifyText({ state, attempt, confirmations }: Analysis, failed: Verific
 
 function passedText(analysis: Analysis): string {
   const { resources, outputs, activity } = analysis
-  if (holdOf(analysis) !== null) return 'blocks the rollout'
+  if (holdOf(analysis) !== null || analysis.declared?.worse) return 'blocks the rollout'
   if (analysis.decidedBy === 'accepted' && analysis.watchMs === 0) return 'accepted by the signers'
   if (activity !== null && isIdlenessUndecided(activity)) return 'checking that workers take jobs'
   const isRising = resources?.isRising === true || outputs.some(({ rises }) => rises > 0)

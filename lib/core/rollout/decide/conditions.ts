@@ -2,7 +2,7 @@
 import { equal } from '../../base/bytes.ts'
 import { exposureWait } from '../progress/exposure.ts'
 import { firstPlaceBlock } from '../progress/first-place.ts'
-import { egressQuestion } from '../progress/resource-hold.ts'
+import { egressQuestion, suspendedPassBlock } from '../progress/resource-hold.ts'
 import { analysisBlock } from '../progress/own-analysis.ts'
 import { runAuthorityChecks } from '../approval/authority-checks.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
@@ -67,7 +67,8 @@ export function evaluateConditions(
   const question = egressQuestion(context)
   if (question !== null) return { ...results, place: question }
   // The local analysis can close the gate for this node alone.
-  const gate = analysisBlock(context)
+  const gate =
+    analysisBlock(context) ?? (query.mode === 'restore' ? null : suspendedPassBlock(context))
   if (gate !== null) return { ...results, gate }
   const block = firstPlaceBlock(context)
   return block === null ? results : { ...results, gate: result(false, block) }

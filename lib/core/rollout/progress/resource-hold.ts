@@ -1,11 +1,14 @@
 /**
  * Holds a rollout while upgraded nodes report a gross rise in memory, CPU or error output, or that
- * other members of their group have failed. So does an unexpected destination in a shadow run.
+ * other members of their group have failed. So does an unexpected destination in a shadow run,
+ * and a member whose declared reading has become worse since its pass.
  */
-import { equal } from '../../base/bytes.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { SECOND } from '../../base/units.ts'
+import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
 import { includesId } from '../state/input.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
-import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { hasPassed, type Reporter } from '../../evidence/reports/reporter.ts'
 import { tallyOf, type RolloutContext } from './context.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { namedNodes } from '../state/node-names.ts'
@@ -42,16 +45,46 @@ export function egressQuestion(context: RolloutContext): CheckOutcome | null {
   )
 }
 
+/** A status that changes wakes no decision. */
+const statusPollMs = 5 * SECOND
+
+/** The members that have suspended their pass. They say so in their status, since a pass is signed only once. */
+function suspenders(context: RolloutContext): readonly Bytes[] {
+  const { input, facts, wakeup } = context
+  const keys = input.network.suspendersOf?.(facts.id) ?? []
+  if (keys.length === 0) return keys
+  const { trustsReports, holdsForSigners } = rulesOf(context)
+  if (!(trustsReports || holdsForSigners) || isWidenedToAll(input.trustState, facts.id)) return []
+  if (facts.isRollback || facts.rollout.rules.isImmediate) return []
+  wakeup.reached(input.nowMs + statusPollMs)
+  return keys
+}
+
+/** Keeps a follower from starting the release while members have suspended their pass, even after the rollout. */
+export function suspendedPassBlock(context: RolloutContext): CheckOutcome | null {
+  const { input, facts } = context
+  const { self, node, pool } = input
+  if (self.member || node.running === null || equal(node.running, facts.id)) return null
+  const keys = includesId(facts.id, self.appliedNow) ? [] : suspenders(context)
+  if (keys.length === 0 || keys.length <= Math.floor(pool.aggregate(facts.hex).n / 100)) return null
+  return result(false, 'a reading has become worse on members that run it')
+}
+
 /** The nodes that hold the rollout. One in a hundred is discounted, as failures are. */
 export function resourceHolders(context: RolloutContext): readonly Reporter[] {
   const { pool } = context.input
   const { hex } = context.facts
   const { held, n } = pool.aggregate(hex)
   const { trustsReports, holdsForSigners } = rulesOf(context)
-  if (held === 0 || !(trustsReports || holdsForSigners)) return []
-  const holders = tallyOf(context).doubts.filter(
-    ({ conflict, stage }) => !conflict && !isResourceHoldOverridden(context, stage)
-  )
+  const suspending = suspenders(context)
+  if (held + suspending.length === 0 || !(trustsReports || holdsForSigners)) return []
+  const { doubts, canaries } = tallyOf(context)
+  const holders = [
+    ...doubts.filter(
+      ({ conflict, stage }) => !conflict && !isResourceHoldOverridden(context, stage)
+    ),
+    ...canaries.filter((one) => hasPassed(one) && includesId(one.key, suspending))
+  ]
   return holders.length > Math.floor(n / 100) ? holders : []
 }
 

@@ -23,7 +23,7 @@ import {
   retryAtOnce
 } from '../../../core/rollout/analysis/attribution.ts'
 import { baselineOf } from '../../../core/rollout/analysis/baseline.ts'
-import { declaredProblem } from '../../../core/rollout/analysis/declared/text.ts'
+import { declaredProblem, worseReadingText } from '../../../core/rollout/analysis/declared/text.ts'
 import {
   followInstallation,
   nextWindowMs,
@@ -543,16 +543,14 @@ export class AnalysisController {
   #readingFault(): Pick<NodeFaults, 'finding'> {
     const { attempt } = this.#store.canary
     const running = this.#deps.executor.state.pointer?.release
+    const text = attempt && worseReadingText(attempt.analysis)
+    if (text !== null) return { finding: { state: 'worse', text } }
     const isWatched = attempt?.release === running && this.#windowMs() !== null
     const finding = attempt && isWatched && declaredProblem(attempt.analysis)
+    const { trustState } = this.#deps.services.authority
     return finding
       ? { finding }
-      : rollbackFault(
-          attempt,
-          running,
-          this.#deps.services.authority.trustState,
-          this.#rollbackCheck()
-        )
+      : rollbackFault(attempt, running, trustState, this.#rollbackCheck())
   }
 
   #rollbackCheck(): RollbackCheck | null {

@@ -158,6 +158,7 @@ export function milestoneOf(attempt: Attempt | null): string {
     awaitsContact(attempt.analysis),
     declaredProblem(attempt.analysis)?.state,
     attempt.analysis.declared?.standstill,
+    attempt.analysis.declared?.worse?.name,
     attempt.analysis.waitedMs !== null && attempt.analysis.decidedBy,
     holdOf(attempt.analysis) !== null,
     attempt.analysis.question !== null

@@ -62,6 +62,13 @@ export interface Selection extends PeerRound {
   readonly isSlow?: boolean
 }
 
+export interface TrendAnswer {
+  readonly key: string
+  /** The member runs the same release. Versions before 0.34.0 do not say so. */
+  readonly hasPassed: boolean
+  readonly trends: Trends
+}
+
 interface Question extends Pick<PeerRequest, 'purpose'> {
   readonly to?: { readonly key: string; readonly address: string }
   readonly oneIn?: number
@@ -149,13 +156,14 @@ export class PeerAsker {
       forMs,
       ...rest
     }: Required<Pick<Question, 'ageMs' | 'onProgress'>> & { readonly forMs: number }
-  ): Promise<readonly Trends[]> {
+  ): Promise<readonly TrendAnswer[]> {
     const question = { ...rest, oneIn: this.#oneIn(subject), waitMs: forMs + transitMs }
     const replies = await this.#ask(subject, { purpose: 'trends', ...question })
-    return [...replies.values()].map(
-      ({ trends }) =>
-        new Map(trends.map(({ name, permille }) => [name, permille && permille / 1_000]))
-    )
+    return [...replies].map(([key, { result, trends }]) => ({
+      key,
+      hasPassed: result === 'passed',
+      trends: new Map(trends.map(({ name, permille }) => [name, permille && permille / 1_000]))
+    }))
   }
 
   /** The testers use the limit of the old release. */

@@ -5,7 +5,7 @@ import { noop } from '../../../core/base/noop.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { networkRules, planRules } from '../../../core/evidence/modes.ts'
-import { isWithdrawn } from '../../../core/evidence/reports/reporter.ts'
+import { hasSucceeded, isWithdrawn } from '../../../core/evidence/reports/reporter.ts'
 import { progressOnlyAgeMs, type ProgressReply } from '../../../core/records/frames/peer-test.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
@@ -43,7 +43,7 @@ import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import { evictOldest } from '../../../core/base/collections.ts'
 import type { AnalysisStore } from '../analysis/analysis-store.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
-import { PeerAsker, promptAnswersMs, type Subject } from './peer-asker.ts'
+import { PeerAsker, promptAnswersMs, type Subject, type TrendAnswer } from './peer-asker.ts'
 import type { PeerPort } from './peer-port.ts'
 import { PeerTestHealth } from './peer-test-health.ts'
 import { PeerResponder } from './peer-responder.ts'
@@ -75,12 +75,15 @@ interface ReadingsRequest {
   readonly progress: Map<string, ProgressAnswer>
 }
 
+/** The trends of nodes on another release, and of those on the same. */
+type SortedTrends = Readonly<Record<'old' | 'upgraded', readonly Trends[]>>
+
 /** The questions of one attempt about one version. */
 interface Inquiry {
   readonly key: string
   readonly abort: AbortController
   round: PeerRound | 'asked' | null
-  trends: { readonly answers: readonly Trends[]; readonly untilMs: number } | null
+  trends: (SortedTrends & { readonly untilMs: number }) | null
   isAsking: boolean
   /** The latest requests for readings, newest first, each with the answers about progress so far. */
   requests: readonly ReadingsRequest[]
@@ -261,7 +264,8 @@ export class PeerChecks {
     if (this.#inquiry !== null && round !== 'asked') this.#inquiry.round = null
     const answers = {
       round: round === 'asked' ? null : round,
-      trends: trends !== null && clock.steadyMs() < trends.untilMs ? trends.answers : null,
+      trends: trends !== null && clock.steadyMs() < trends.untilMs ? trends.old : null,
+      upgradedTrends: trends?.upgraded,
       progress: progressAnswers(this.#inquiry?.requests ?? [], clock.steadyMs()),
       record: { movements: store.canary.movements ?? noMovements, nowMs: clock.wallMs() },
       isFollower: pool.memberOf(options.pair.key) === null,
@@ -290,9 +294,24 @@ export class PeerChecks {
     const onProgress = (key: string, reply: ProgressReply): void =>
       void request.progress.set(key, progressAnswer(reply))
     this.#inBackground(this.#asker.trends(subject, { ageMs, forMs, onProgress }), [], (answers) => {
-      if (trends) inquiry.trends = { answers, untilMs: clock.steadyMs() + 3 * forMs }
+      const sorted = this.#sortedTrends(subject.release, answers)
+      if (trends) inquiry.trends = { ...sorted, untilMs: clock.steadyMs() + 3 * forMs }
       inquiry.isAsking = false
     })
+  }
+
+  #sortedTrends(release: string, answers: readonly TrendAnswer[]): SortedTrends {
+    const reporters = this.#deps.pool.reporters(toHex(fromZ32(release)))
+    const passed = new Set(
+      reporters
+        .filter((one) => one.arm === 'canary' && hasSucceeded(one))
+        .map(({ key }) => toHex(key))
+    )
+    const where = (isUpgraded: boolean): readonly Trends[] =>
+      answers
+        .filter((one) => (one.hasPassed || passed.has(one.key)) === isUpgraded)
+        .map(({ trends }) => trends)
+    return { old: where(false), upgraded: where(true) }
   }
 
   #enrolments(release: string): Enrolments {

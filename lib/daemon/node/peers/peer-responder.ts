@@ -139,7 +139,8 @@ export class PeerResponder {
         name,
         permille: trend && Math.round(1_000 * trend)
       }))
-      return trends.length === 0 ? null : { result: 'ready', trends }
+      const isOld = this.#deps.oldRelease(toZ32(release)) !== null
+      return trends.length === 0 ? null : { result: isOld ? 'ready' : 'passed', trends }
     } finally {
       this.#measuring.delete(canary)
     }

@@ -3,6 +3,7 @@ import { orNull } from '../../../core/base/errors.ts'
 import { PPM, SECOND } from '../../../core/base/units.ts'
 import { analysisRows } from '../../../core/blame/analysis-rows.ts'
 import { attemptRows } from '../../../core/blame/attempt-rows.ts'
+import { worseReadingRows } from '../../../core/blame/reading-rows.ts'
 import { turnRows } from '../../../core/blame/turn-rows.ts'
 import { cutOffRows } from '../../../core/blame/cut-off-rows.ts'
 import { describeGround } from '../../../core/grounds/grounds.ts'
@@ -95,9 +96,8 @@ function decisionView(
   const { lastDecision: last } = state
   const own = last?.release === release && !isOver ? last.row : undefined
   const name = analysis?.release === release ? analysis.decidedBy : undefined
-  const measured = [...analysisRows, ...turnRows, ...attemptRows, ...cutOffRows].find(
-    (row) => row.name === name
-  )
+  const rows = [...analysisRows, ...worseReadingRows, ...turnRows, ...attemptRows, ...cutOffRows]
+  const measured = rows.find((row) => row.name === name)
   const row = state.failure === null ? (measured ?? own) : (own ?? measured)
   return row === undefined ? {} : { decision: { row: row.name, text: row.explanation } }
 }

@@ -1,6 +1,6 @@
 import { copy, fromHex, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import type { Clock } from '../../../core/base/ports.ts'
-import { DAY, HOUR } from '../../../core/base/units.ts'
+import { DAY, HOUR, MINUTE } from '../../../core/base/units.ts'
 import {
   statusRecordsMax,
   statusSigningInput,
@@ -14,11 +14,14 @@ import {
 } from '../../../core/records/status-report.ts'
 import { hash } from '../../../core/trust/hash.ts'
 import { verify } from '../../../core/trust/keys.ts'
+import { toZ32 } from '../../../core/trust/z32.ts'
 import { orNull } from '../../../core/base/errors.ts'
 
 const retentionMs = 7 * DAY
 /** Older records are evicted before those of live nodes. */
 const staleMs = HOUR
+/** A member renews a suspension every minute, so an older one is that of a member that has left. */
+const suspensionMs = 15 * MINUTE
 
 /** A node's latest report. */
 export interface KnownStatus {
@@ -50,6 +53,7 @@ export class StatusTable {
   readonly #entries = new Map<string, Entry>()
   #version = 0
   #worst: Entry | null = null
+  #suspending: readonly Entry[] | null = null
   #responsibilities: ReadonlyMap<string, number> | null = null
 
   constructor(clock: Pick<Clock, 'steadyMs'>, network: Bytes, isMember: (key: Bytes) => boolean) {
@@ -107,7 +111,7 @@ export class StatusTable {
     if (evicted !== null) this.#entries.delete(evicted.id)
     this.#entries.set(id, entry)
     this.#version += 1
-    this.#worst = this.#responsibilities = null
+    this.#worst = this.#responsibilities = this.#suspending = null
     return 'accepted'
   }
 
@@ -167,11 +171,24 @@ export class StatusTable {
     const { reason, faults } = this.reportOf(key) ?? {}
     if (reason?.code === analysisCodes.hold || reason?.kind === 'egress') return reason.text
     if (reason?.code === 'NO_PEERS') return reason.text
-    if (faults?.finding?.state === 'standstill') return faults.finding.text
+    const { state, text = null } = faults?.finding ?? {}
+    if (state === 'standstill' || state === 'worse') return text
     if (faults?.canary === undefined) return null
     return faults.canary.members.length > 0
       ? 'other members became unavailable after the upgrade'
       : 'other members were unavailable for a while, and the trial continues'
+  }
+
+  /** The members that have suspended their pass of a release, because a reading is worse. */
+  suspendersOf(release: Bytes): readonly Bytes[] {
+    this.#suspending ??= [...this.#entries.values()].filter((entry) => {
+      const report = entry.isMember ? reportOf(entry) : null
+      return report?.faults?.finding?.state === 'worse' && report.hasStopped !== true
+    })
+    return this.#suspending
+      .filter((entry) => this.#ageOf(entry) < suspensionMs)
+      .filter((entry) => reportOf(entry)?.faults?.turn?.release === toZ32(release))
+      .map(({ record }) => record.key)
   }
 
   /** The `responsibility` of the nodes that report one, by their keys in hex. */
@@ -201,7 +218,7 @@ export class StatusTable {
       if (this.#ageOf(entry) >= retentionMs) this.#entries.delete(entry.id)
       else entry.isMember = this.#isMember(entry.record.key)
     }
-    this.#worst = this.#responsibilities = null
+    this.#worst = this.#responsibilities = this.#suspending = null
   }
 
   /** Null while there is room. */

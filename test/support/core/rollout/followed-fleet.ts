@@ -42,6 +42,8 @@ export class FollowedFleet {
   count: number
   /** Whether the app of every follower fails. */
   isFailing = false
+  /** The members whose status lists a worse reading. */
+  suspenders: readonly Bytes[] = []
   #seq = 1
 
   constructor(followers: number, seed = 0) {
@@ -127,6 +129,7 @@ export class FollowedFleet {
         ...base.network,
         changedMs: follower.bootMs,
         settledSince: () => nowMs >= heardMs,
+        suspendersOf: () => this.suspenders,
         countFollowers: () => (nowMs >= heardMs ? this.count : 0)
       }
     })

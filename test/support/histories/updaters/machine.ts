@@ -287,6 +287,10 @@ function gossipWithHub(
     close: noop,
     names: { report: noop },
     failures: { serve: noop },
-    status: { refresh: noop, flush: async () => false, table: { countFollowers: () => 0 } }
+    status: {
+      refresh: noop,
+      flush: async () => false,
+      table: { countFollowers: () => 0, suspendersOf: () => [] }
+    }
   }
 }

@@ -30,9 +30,14 @@ export function makeReport(fields: Partial<StatusReport> = {}): StatusReport {
 }
 
 /** A record signed by a key derived from the name. */
-export function makeRecord(name: string, seq = 1, network: Bytes = alloc(32)): StatusRecord {
+export function makeRecord(
+  name: string,
+  seq = 1,
+  network: Bytes = alloc(32),
+  fields: Partial<StatusReport> = {}
+): StatusRecord {
   const pair = keyPairFromSeed(hash([Buffer.from(name)]))
-  const signed = { key: pair.key, seq, body: encodeStatusReport(makeReport({ name })) }
+  const signed = { key: pair.key, seq, body: encodeStatusReport(makeReport({ name, ...fields })) }
   return { ...signed, signature: sign(statusSigningInput(network, signed), pair), ageMs: 0 }
 }
 

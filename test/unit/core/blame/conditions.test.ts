@@ -134,6 +134,11 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ predatesRelease: false }, 'both-fail'],
     [{ isFirstAttempt: false }, 'both-fail']
   ],
+  'readings-worse-on-most': [[{ areMostWorse: false }, 'attempt-after-outage']],
+  'reading-stays-worse': [
+    [{ isLasting: false }, 'reading-suspends-pass'],
+    [{ isUntestable: true }, 'reading-suspends-pass']
+  ],
   'readings-changed': [[{ signal: 'metric', isDeclared: false }, 'attempt-after-outage']],
   'change-before-release': [[{ predatesRelease: false }, 'attempt-after-outage']],
   'change-after-widening': [

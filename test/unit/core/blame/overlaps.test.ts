@@ -54,7 +54,9 @@ const permitted: Readonly<Record<string, string>> = {
   'empty-queue': `migration-or-outage readings-changed change-before-release change-after-widening
     never-attributed attempt-after-outage both-fail outage-at-every-attempt`,
   'migration-or-outage': `never-attributed attempt-after-outage both-fail readings-changed
-    change-before-release change-after-widening outage-at-every-attempt`,
+    change-before-release change-after-widening outage-at-every-attempt readings-worse-on-most`,
+  'readings-worse-on-most': `readings-changed change-before-release change-after-widening
+    never-attributed attempt-after-outage`,
   'readings-changed': 'change-before-release change-after-widening attempt-after-outage',
   'change-before-release': 'attempt-after-outage change-after-widening',
   'change-after-widening': 'attempt-after-outage',
@@ -96,7 +98,7 @@ const permitted: Readonly<Record<string, string>> = {
     standstill-on-both empty-queue old-bug incident-before-release migration-or-outage both-fail
     readings-changed change-before-release change-after-widening outage-at-every-attempt
     verify-never-passed never-attributed attempt-after-outage cut-off-returned
-    variables-failed-twice variables-not-retried cut-off-on-both`,
+    variables-failed-twice variables-not-retried cut-off-on-both readings-worse-on-most`,
   'variables-refused': `attempt-after-boot failure-returned only-new-fails second-attempt
     variables-failed-twice`,
   'only-new-fails': 'second-attempt',

@@ -251,6 +251,29 @@ test("a standstill and a follower's reading are listed after the rollout has com
   ])
 })
 
+const worse = (step: string) => ({
+  finding: { state: 'worse', text: 'it is worse than before the upgrade' },
+  turn: { release: 'two', step, forMs: 0 }
+})
+
+test('a worse reading is listed with abort and widen, also after the rollout', (t) => {
+  const nodes = [
+    makeRow('a', { ...upgraded, faults: worse('waiting') }),
+    makeRow('b', { faults: { ...worse('outage'), ...regression('outage') } }),
+    makeRow('c', { faults: { ...worse('testing'), ...regression('verifying') } })
+  ]
+  for (const outcome of [null, 'completed'] as const) {
+    const [tester, waiting, ...others] = listProblems({
+      channels: [channelOf(outcome, nodes)]
+    }).filter(({ kind }) => kind === 'reading')
+    t.ok(tester?.text.endsWith('cannot tell whether the release is the cause'))
+    t.ok(waiting?.text.endsWith('to 2.0.0, so its pass is suspended'))
+    t.alike(others, [])
+    for (const problem of [tester, waiting])
+      t.alike(problem?.remedies.map(({ kind }) => kind).slice(-2), ['abort', 'widen'])
+  }
+})
+
 test('no hint accepts error output if more requests fail too', (t) => {
   const text = 'regression in error output (from 0 to 30 exceptions a minute)'
   const asking = { ...upgraded, faults: { finding: { state: 'question', text } } }

@@ -171,14 +171,14 @@ test('a lull on all nodes rolls nothing back, unless anyone could claim it', asy
   }
 })
 
-test('after its pass, a node rolls back only if it differs from the others', async (t) => {
+test('after the passes, one member tests the old version if none is left on it', async (t) => {
   for (const isEverywhere of [false, true]) {
     const reading = (node: Member, ms: number) =>
       ms > 9 * MINUTE && (isEverywhere || node.isNew) ? 0 : 100
     const fleet = new PeerFleet({ ...down, reading })
     await fleet.rollOut(isEverywhere ? Infinity : 1)
     await fleet.run(50 * MINUTE)
-    t.is(fleet.rollbacks, isEverywhere ? 0 : 2)
+    t.is(fleet.rollbacks, isEverywhere ? 1 : 2)
   }
 })
 

@@ -7,6 +7,7 @@ import {
   decodeStatusReport,
   encodeStatusReport
 } from '../../../../lib/core/records/status-report.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { makeRecord, makeReport } from '../../../support/publisher/dashboard/samples.ts'
 import { DrivenClock } from '../../../support/clocks.ts'
 
@@ -36,6 +37,22 @@ test('forged records can raise the number of followers, but not lower it', (t) =
   t.is(table.countFollowers('beta'), 0)
   for (const record of records.slice(30, 1_100)) table.add(record)
   t.is(table.countFollowers('beta'), 1_024, 'the others may have displaced those of the channel')
+})
+
+test("only a member's recent status suspends a pass, and only of the release that it names", (t) => {
+  const release = new Uint8Array(32).fill(2)
+  const faults = {
+    finding: { state: 'worse', text: 'it is worse' },
+    turn: { release: toZ32(release), step: 'worse', forMs: 0 }
+  }
+  const recordOf = (name: string) => makeRecord(name, 1, alloc(32), { faults })
+  const [member, follower] = [recordOf('member'), recordOf('follower')]
+  const table = new StatusTable(new DrivenClock(), alloc(32), (key) => !equal(key, follower.key))
+  for (const record of [member, follower, { ...recordOf('gone'), ageMs: HOUR }]) table.add(record)
+  t.alike(table.suspendersOf(release).map(toHex), [toHex(member.key)])
+  t.alike(table.suspendersOf(alloc(32)), [])
+  table.add(makeRecord('member', 2))
+  t.alike(table.suspendersOf(release), [])
 })
 
 test('the newest valid record of a node is kept for a week', async (t) => {

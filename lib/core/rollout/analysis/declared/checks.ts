@@ -54,6 +54,12 @@ export interface Declaration extends Enrolments {
   readonly faults?: readonly CheckFault[]
 }
 
+/** A reading that suspends the node's pass. */
+export interface WorseReading {
+  readonly name: string
+  readonly forMs: number
+}
+
 export interface DeclaredChecks {
   /** A reading can be in both lists: one compares its level, and the other its progress. */
   readonly readings: readonly ReadingCheck[]
@@ -68,6 +74,10 @@ export interface DeclaredChecks {
   readonly finding: string | null
   /** A regression in words, while the table of blame leaves the version running despite it. */
   readonly unconfirmed: string | null
+  /** It stays set during a test of the old version and the next attempt, until the reading passes. */
+  readonly worse: WorseReading | null
+  /** Whether a worse reading would keep the rollout from completing. */
+  readonly isAwaited: boolean
   /** The reading whose standstill blocks the rollout. With a `finding`, the node tests the old version for it. */
   readonly standstill: string | null
   /** How long the failed check has been repeated on the old version; null before the rollback. */
@@ -182,6 +192,8 @@ export function beginDeclared(
     peers: testers && beginPeerCheck(testers, graceMs),
     finding: null,
     unconfirmed: null,
+    worse: retried?.worse ?? null,
+    isAwaited: false,
     standstill: null,
     oldVersionMs: null,
     replacesTraffic: retried === null || retried.finding !== null
@@ -269,6 +281,17 @@ function isInOpenPause({ usual, state, pauseMs, graceMs }: ProgressCheck): boole
 /** A pause that may be a stall is followed until it ends, even after the watch. */
 export function hasOpenPause({ declared }: Subject): boolean {
   return declared?.progress.some(isInOpenPause) === true
+}
+
+/** Readings are followed closely while the rollout is open or one is worse, even after the watch. */
+export function followsReadings({ declared }: Pick<Subject, 'declared'>): boolean {
+  if (declared === null || declared.readings.length === 0) return false
+  return declared.isAwaited || declared.worse !== null
+}
+
+/** For a version that the node has left. */
+export function withoutFollowing(declared: DeclaredChecks | null): DeclaredChecks | null {
+  return declared && { ...declared, worse: null, isAwaited: false }
 }
 
 export function awaitsPeers({ state, declared }: Subject): boolean {

@@ -129,6 +129,11 @@ export const declaredFormat: json.Format<DeclaredChecks> = json.struct({
   peers: json.nullable(peers),
   finding: json.nullable(json.string),
   unconfirmed: json.withDefault(json.nullable(json.string), null),
+  worse: json.withDefault(
+    json.nullable(json.struct({ name: json.string, forMs: json.number })),
+    null
+  ),
+  isAwaited: json.withDefault(json.boolean, false),
   standstill: json.withDefault(json.nullable(json.string), null),
   oldVersionMs: json.nullable(json.number),
   replacesTraffic: json.boolean

@@ -9,8 +9,16 @@ import {
   withFirstAnswer,
   type Recovery
 } from '../attribution.ts'
-import { type Observation, blameFor, isIgnored, type AnalysisContext } from '../finding.ts'
 import {
+  type Observation,
+  blameFor,
+  goesBack,
+  isIgnored,
+  type AnalysisContext
+} from '../finding.ts'
+import { awaitTest, noMembers } from '../turns.ts'
+import {
+  followsReadings,
   hasOpenPause,
   peerSignal,
   signalOf,
@@ -31,6 +39,7 @@ import {
 import { isLevel, judgeProgress, needsAnswers, type ProgressCheck } from './progress-verdict.ts'
 import {
   boundedGraceMs,
+  hasFallen,
   needsTrends,
   observeReading,
   recentValue,
@@ -40,11 +49,21 @@ import {
 } from './readings.ts'
 import { attributeStandstill, followStandstill, withEarlierStandstill } from './standstill.ts'
 import { describePeerFailure, describeProgress, describeReading } from './text.ts'
-import { sharedTrend } from './usual-readings.ts'
+import { sharedTrend, type Trends } from './usual-readings.ts'
+import {
+  aged,
+  allTrends,
+  isAccepted,
+  isExempt,
+  judgeWorseReading,
+  withoutWorseReading
+} from './worse-reading.ts'
 
 /** What other nodes have answered. */
 export interface PeerAnswers
   extends Pick<ReadingWindow, 'trends' | 'areTrusted'>, Pick<FactsWindow, 'progress' | 'record'> {
+  /** The trends of nodes that have passed the same release. `trends` has those of the others. */
+  readonly upgradedTrends?: readonly Trends[] | undefined
   /** A round of `verify.peer` that has ended since the last window. */
   readonly round: PeerRound | null
   /** The readings that the new version does not give at present. */
@@ -89,13 +108,15 @@ export function questionsOf(analysis: Analysis): Questions {
   const isOld = (state === 'verifying' || state === 'outage') && oldVersionMs !== null
   const isKept = state === 'regressed' && finding !== null
   const isJudging = state === 'measuring' || isKept || (isOld && signal !== peerSignal)
+  const isFollowed = hasPassed(analysis) && followsReadings(analysis)
+  const isCompared = state === 'measuring' || isKept || watchMs > 0 || isFollowed
   const isTested = state === 'measuring' || (signal === peerSignal && (isOld || isKept))
   return {
     testers:
       isTested && peers !== null && isRoundDue(peers)
         ? peers.testers.filter((key) => !peers.last.passed.includes(key))
         : [],
-    trends: (state === 'measuring' || isKept || watchMs > 0) && readings.some(needsTrends),
+    trends: isCompared && readings.some((one) => needsTrends(one) || hasFallen(one)),
     progressEveryMs: isJudging ? (progress[0]?.spanMs ?? null) : watchedEveryMs(analysis, progress)
   }
 }
@@ -167,21 +188,28 @@ function observe(
 /** Takes a window of the new version, while no regression is known. */
 export function checkDeclared(
   before: Analysis,
-  window: DeclaredWindow,
+  seen: DeclaredWindow,
   settings: AnalysisSettings,
   context: AnalysisContext
 ): Analysis {
   if (before.declared === null || before.signal !== null) return before
+  const suspends = !isExempt(seen, context)
+  const window = suspends ? seen : { ...seen, trends: allTrends(seen) }
   const node = { ...before, isFollower: window.isFollower }
   const observed = observe({ ...before, declared: before.declared }, window, settings, (check) =>
     awaitRise(check, node, settings, context)
   )
-  const declared = {
+  const checks = {
     ...withoutUnreadable(observed, window),
+    isAwaited: suspends && !context.isCompleted,
     ...(isIgnored('metric', context) && { readings: [], progress: [] }),
     ...(isIgnored('peer-test', context) && { peers: null })
   }
-  const analysis = { ...before, declared }
+  const { row: answer, worse } =
+    judgeWorseReading({ ...before, declared: checks }, window, context) ?? {}
+  const listed = { ...checks, worse: suspends ? (worse ?? null) : null }
+  const declared = answer?.action === 'continue' ? withoutWorseReading(listed) : listed
+  const analysis = { ...before, declared, waitedMs: null }
   const fail = ({ signal, finding }: Regression): Analysis =>
     withFirstAnswer(
       regress({ ...analysis, declared: { ...declared, finding, standstill: null } }, signal),
@@ -189,15 +217,34 @@ export function checkDeclared(
     )
   if (declared.peers?.state === 'failed')
     return fail({ signal: peerSignal, finding: describePeerFailure(declared.peers) })
-  const found = findRegression(analysis, { ...window, context }, settings)
+  const isDue = answer?.action === 'test-previous'
+  const found = findRegression(analysis, { ...window, context, isDue }, settings)
   if (found === null) {
-    const confirmed = { ...analysis, declared: { ...declared, unconfirmed: null } }
+    const decided =
+      worse || before.declared.worse ? { ...analysis, decidedBy: answer?.name } : analysis
+    const confirmed = { ...decided, declared: { ...declared, unconfirmed: null } }
     return followStandstill(confirmed, startGraceOf(before, window, settings), settings, context)
   }
+  if (isDue && goesBack(fail(found), context))
+    return awaitTurn({ ...before, declared }, window, context) ?? fail(found)
   const row = window.isFollower ? blameFor('metric', { of: 'follower' }, context) : null
   if (row?.action !== 'continue') return fail(found)
   const unconfirmed = `${found.signal} looks worse on this follower (${found.finding})`
   return { ...analysis, decidedBy: row.name, declared: { ...declared, unconfirmed } }
+}
+
+/** The analysis of a node that leaves the test of the old version to another member; null in its own turn. */
+function awaitTurn(
+  analysis: Analysis & { readonly declared: DeclaredChecks },
+  { durationMs }: DeclaredWindow,
+  context: AnalysisContext
+): Analysis | null {
+  const failed = analysis.declared.readings.filter(({ state }) => state === 'failed')
+  const lastedMs = Math.max(...failed.map(({ unpassedMs }) => unpassedMs))
+  const checkMs = Math.max(...failed.map(({ graceMs, spanMs }) => graceMs + spanMs))
+  const symptom = { lastedMs, durationMs, checkMs }
+  const { row, waiting } = awaitTest(analysis, symptom, context.members?.() ?? noMembers)
+  return row.action === 'wait' ? waiting : null
 }
 
 /** A page that is too large for the node says nothing about the release, so its readings are not compared. */
@@ -218,9 +265,15 @@ function withoutUnreadable(declared: DeclaredChecks, { unread = [] }: PeerAnswer
   }
 }
 
+interface Ruling {
+  readonly context: AnalysisContext
+  /** The table of blame wants the old version tested for a reading that stays worse. */
+  readonly isDue: boolean
+}
+
 function findRegression(
   analysis: Analysis & { readonly declared: DeclaredChecks },
-  window: DeclaredWindow & { readonly context: AnalysisContext },
+  window: DeclaredWindow & Ruling,
   settings: AnalysisSettings
 ): Regression | null {
   const { readings, progress } = analysis.declared
@@ -237,10 +290,11 @@ function findRegression(
 function hasRegressed(
   check: ReadingCheck,
   analysis: Analysis,
-  { trends, areTrusted, context }: PeerAnswers & { readonly context: AnalysisContext },
+  { trends, areTrusted, isFollower, context, isDue }: PeerAnswers & Ruling,
   { periodMs }: AnalysisSettings
 ): boolean {
   const { state, name, bad, unpassedMs, graceMs } = check
+  if (state === 'failed' && !isExempt({ isFollower }, context)) return isDue
   // The whole fleet is watched at once, so only a difference from other nodes is a finding.
   if (hasPassed(analysis) && analysis.declared?.unconfirmed === null)
     return state === 'failed' && sharedTrend(trends ?? [], name, bad) !== null
@@ -261,7 +315,7 @@ export function attributeDeclared(
 ): Analysis {
   const elapsedMs = before.elapsedMs + window.durationMs
   if (before.state === 'regressed') {
-    const declared = observe(before, window, settings)
+    const declared = observe(before, { ...window, trends: allTrends(window) }, settings)
     const result = resultOf(declared, before.signal)
     const next = attributeWithoutRollback(
       { ...before, declared, elapsedMs },
@@ -276,9 +330,14 @@ export function attributeDeclared(
   const checks = oldVersionMs === null ? forOldVersion(before.declared) : before.declared
   const declared = {
     ...observe({ ...before, declared: checks }, { ...window, trends: [] }, settings),
+    worse: aged(checks.worse, window.durationMs),
     oldVersionMs: (oldVersionMs ?? 0) + window.durationMs
   }
   const analysis = { ...before, declared, elapsedMs }
+  if (before.state === 'outage' && isAccepted(analysis, context)) {
+    const accepted = { ...analysis, declared: withoutWorseReading(declared) }
+    return judge(accepted, { oldVersion: 'fails', isWaived: true }, context)
+  }
   const afterStandstill = attributeStandstill(analysis, settings, context)
   if (afterStandstill !== null) return afterStandstill
   const result = resultOf(declared, before.signal)

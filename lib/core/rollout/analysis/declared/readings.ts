@@ -84,9 +84,12 @@ export function beginReading(
   if (range === null || spanMs > settings.periodMs) return null
   const { usual, worst, stretchMs } = range
   const stretchLimitMs = boundedGraceMs(spanMs + stretchSlack * stretchMs, settings)
-  const isUneven = Math.abs(worst - usual) > Math.abs(usual) * evenShare && usual !== 0
-  const graceMs = Math.max((isUneven ? 2 : 1) * settings.maxWarmUpMs, spanMs, stretchLimitMs)
+  const graceMs = Math.max((isUneven(range) ? 2 : 1) * settings.maxWarmUpMs, spanMs, stretchLimitMs)
   return { name, bad, usual, worst, spanMs, graceMs, ...unmeasured }
+}
+
+function isUneven({ usual, worst }: Pick<ReadingCheck, 'usual' | 'worst'>): boolean {
+  return Math.abs(worst - usual) > Math.abs(usual) * evenShare && usual !== 0
 }
 
 export const unmeasured = {
@@ -106,6 +109,23 @@ export function recentValue({ recent }: Pick<ReadingCheck, 'recent'>): number | 
 /** Whether the trends of other nodes will soon be needed. */
 export function needsTrends({ state, unpassedMs, graceMs, spanMs }: ReadingCheck): boolean {
   return state !== 'pending' && state !== 'passed' && unpassedMs >= graceMs - spanMs
+}
+
+/** Whether a reading that has passed is worse in the second half of its span, given the trend of others. */
+export function hasFallen(check: ReadingCheck, trend = 1): boolean {
+  const { recent, spanMs, worst, bad, startMs } = check
+  const value = recentValue({ recent: lastSlices(recent, spanMs / 2) })
+  return startMs !== null && value !== null && isWorse(value, worst * trend, bad)
+}
+
+/** A reading that has yet to pass may be warming up, and an uneven one needs its whole span. */
+export function isClearlyWorse(
+  check: ReadingCheck,
+  { trends }: Pick<ReadingWindow, 'trends'>
+): boolean {
+  const { state, name, bad, startMs } = check
+  if (state !== 'pending') return state === 'failed' || (state === 'worse' && startMs !== null)
+  return !isUneven(check) && hasFallen(check, sharedTrend(trends ?? [], name, bad) ?? 1)
 }
 
 export interface ReadingWindow {

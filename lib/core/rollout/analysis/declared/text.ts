@@ -58,6 +58,15 @@ export function standstillHold({
   return overdue ? `metric ${overdue.name} has yet to rise on the new version` : null
 }
 
+/** Why the node suspends its pass, on either version. It has no figures, so that the status seldom changes. */
+export function worseReadingText({
+  declared,
+  state
+}: Pick<Analysis, 'declared' | 'state'>): string | null {
+  if (!declared?.worse || state === 'failed' || state === 'inconclusive') return null
+  return `metric ${declared.worse.name} is clearly worse than before the upgrade`
+}
+
 function overdueText(check: ProgressCheck): string {
   const rise = hasMoved(check) ? 'has not kept rising' : 'has not risen'
   return `metric ${check.name} ${rise} in the ${describePause(check.ageMs)} since the upgrade`
@@ -137,7 +146,11 @@ export function declaredNotes(declared: DeclaredChecks | null): readonly string[
   if (declared === null) return []
   const { peers, readings, progress, unconfirmed, standstill } = declared
   const worse = readings
-    .filter(({ state }) => unconfirmed === null && (state === 'worse' || state === 'failed'))
+    .filter(
+      ({ name, state }) =>
+        name === declared.worse?.name ||
+        (unconfirmed === null && (state === 'worse' || state === 'failed'))
+    )
     .map((check) => `metric ${check.name} looks worse (${describeReading(check)})`)
   const awaited = progress
     .filter(({ state, hasRisen }) => state === 'pending' && !hasRisen)
