@@ -1,21 +1,27 @@
-import { execFile, execFileSync } from 'node:child_process'
+import { execFile, execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
+import { createInterface } from 'node:readline'
 import createTestnet from '@hyperswarm/testnet'
 import test from 'brittle'
 import { readFlags } from '../support/flags.ts'
-import { bareProject } from '../support/library/bare.ts'
+import { bare, bareProject } from '../support/library/bare.ts'
 import { LoopbackPublisher } from '../support/library/loopback-publisher.ts'
 import { publishVersion } from '../support/library/updater-helpers.ts'
 import { repoRoot } from '../support/paths.ts'
+import { cpuTicks, readIfPresent } from './release/processes.ts'
 
 /**
  * Measures what an updater adds to the first ten seconds of an app that has Hyperswarm and Corestore.
- * It installs `pear-runtime-updater` from npm into `build/`, for comparison.
+ * It installs `pear-runtime-updater` from npm into `build/`, for comparison. `--bare` runs the apps on Bare.
  */
 const { values } = readFlags({
-  options: { runs: { type: 'string', default: '5' }, node: { type: 'string' } }
+  options: {
+    runs: { type: 'string', default: '5' },
+    node: { type: 'string' },
+    bare: { type: 'boolean', default: false }
+  }
 })
 const pearVersion = '3.0.3'
 const target = { cpuSeconds: 0.5, megabytes: 25 }
@@ -24,7 +30,7 @@ interface Cost {
   readonly cpuSeconds: number
   readonly megabytes: number
   /** What the updater has learned from its peer. */
-  readonly found: unknown
+  readonly found: boolean
 }
 
 /** With the versions that Upswell pins, so that both updaters run on the same swarm and store. */
@@ -59,18 +65,34 @@ function appSource(bootstrap: unknown, store: string, updater: string): string {
     await own.ready()
     swarm.join(own.discoveryKey)
     ${updater}
-    await new Promise((resolve) => setTimeout(resolve, 10_000 - performance.now()))
-    const { user, system } = process.cpuUsage()
-    const cost = { cpuSeconds: (user + system) / 1e6, megabytes: process.memoryUsage.rss() / 1e6 }
-    console.log(JSON.stringify({ ...cost, found: await found() }))
-    process.exit()`
+    await new Promise((resolve) => setTimeout(resolve, ${Date.now() + 10_000} - Date.now()))
+    console.log('measure')
+    await new Promise((resolve) => setTimeout(resolve, 500))
+    console.log(await found())
+    if (globalThis.Bare) Bare.exit()
+    else process.exit()`
 }
 
+/** Reads the cost from outside, which is the same for both runtimes. */
 async function runApp(folder: string, source: string): Promise<Cost> {
   writeFileSync(join(folder, 'app.mjs'), source)
-  const node = values.node ?? process.execPath
-  const { stdout } = await promisify(execFile)(node, ['app.mjs'], { cwd: folder, env: {} })
-  return JSON.parse(stdout) as Cost
+  const runtime = values.bare ? bare : (values.node ?? process.execPath)
+  const app = spawn(runtime, ['app.mjs'], {
+    cwd: folder,
+    env: {},
+    stdio: ['ignore', 'pipe', 'inherit']
+  })
+  const closed = once(app, 'close')
+  const cost = { cpuSeconds: 0, megabytes: 0, found: false }
+  for await (const line of createInterface(app.stdout)) {
+    cost.found = line === 'true'
+    if (line !== 'measure') continue
+    const resident = /VmRSS:\s*(\d+)/.exec(readIfPresent(`/proc/${app.pid}/status`))?.[1]
+    cost.cpuSeconds = cpuTicks(app.pid ?? 0).own / 100
+    cost.megabytes = (Number(resident) * 1_024) / 1e6
+  }
+  await closed
+  return cost
 }
 
 const median = (numbers: readonly number[]): number =>
@@ -148,7 +170,7 @@ test('what an updater adds to an app that is up to date', { timeout: 3_600_000 }
     })
     const figures = `${name} adds ${cpuSeconds.toFixed(2)} s of CPU time and ${megabytes.toFixed(1)} MB`
     t.ok(
-      costs.get(name)!.every(({ found }) => found === true),
+      costs.get(name)!.every(({ found }) => found),
       `${name} has heard from its peer`
     )
     if (without !== 'none') t.comment(figures)

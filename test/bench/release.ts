@@ -146,18 +146,21 @@ async function measureFiles(work: Workspace, folder: string): Promise<readonly R
     return state.cpuS - before
   }
   const first = await step('first install', install)
-  work.changeLine()
-  await step('release of one line', () => work.release())
+  const idleS = await work.timeUpdate()
   const update = await step('update of one line', install)
   work.changeLine()
   await step('release of one line', () => work.release())
   const later = await step('later update, which deletes a tree', install)
+  await work.spin()
+  const busyS = await work.timeUpdate()
+  await install()
   const copy = await step('cp -al, sha256sum', () => work.cpuOf(linkAndHash))
   return [
     ...rows,
     ['node: first install', show(first)],
     row('node: one line / cp -al, sha256sum', update, copy, targets.node),
-    row('node: later update / cp -al, sha256sum', later, copy, targets.node)
+    row('node: later update / cp -al, sha256sum', later, copy, targets.node),
+    ['node: seconds to switch, busy / idle app', show(busyS), show(idleS), show(busyS / idleS)]
   ]
 }
 

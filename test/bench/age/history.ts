@@ -33,6 +33,8 @@ const releasesPerStep = 64
 /** Departed servers leave the first slots to those that are measured. */
 const firstDepartedSlot = 100
 
+type Folder = Pick<Lab, 'path'>
+
 interface Signer {
   readonly publisher: PublisherContext
   readonly authority: Authority
@@ -41,7 +43,7 @@ interface Signer {
 }
 
 /** Repeats the newest release, and in between revokes machines that have an invite of their own. */
-export async function addStatements(lab: Lab, releases: number, revoked: number): Promise<void> {
+export async function addStatements(lab: Folder, releases: number, revoked: number): Promise<void> {
   const publisher = openContext(lab.path('publisher'), {})
   const authority = await requireAuthority(publisher)
   const key = await unlockKey(publisher, 'me', fromText(passphrase))
@@ -78,7 +80,7 @@ async function repeatRelease(signer: Signer, count: number): Promise<void> {
   await commit(signer, drafts)
 }
 
-async function revokeMachines(lab: Lab, signer: Signer, count: number): Promise<void> {
+async function revokeMachines(lab: Folder, signer: Signer, count: number): Promise<void> {
   const { publisher, authority, key } = signer
   const options = { slots: 1, labels: [], notAfterMs: 0, nowMs: Date.now() }
   const added = []

@@ -6,13 +6,18 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
 import { reservePort } from '../../support/ports.ts'
+import { waitFor } from '../../support/wait.ts'
 import { run } from '../delta/run-command.ts'
 import { cpuTicks, familyTicks, readIfPresent } from './processes.ts'
 
 const offline = '--bootstrap none --host 127.0.0.1'
 const signing = '--yes --passphrase-fd 3 3<passphrase'
-const server =
-  "require('http').createServer((_, r) => r.end()).listen(process.env.PORT, '127.0.0.1')\n"
+const server = `require('http').createServer((q, r) => {
+  const { Worker } = require('worker_threads')
+  if (q.url === '/spin') require('os').cpus().forEach(() => new Worker('for (;;);', { eval: true }))
+  r.end()
+}).listen(process.env.PORT, '127.0.0.1')
+`
 const timeoutMs = 600_000
 
 const packResult = v.object({
@@ -34,34 +39,40 @@ export class Workspace {
   readonly #bin: string
   readonly #running: ChildProcess[] = []
   #port = 0
+  #appPort = 0
 
   constructor(folder: string, bin: string) {
     this.#folder = folder
     this.#bin = bin
   }
 
+  path(name: string): string {
+    return join(this.#folder, name)
+  }
+
   async init(flags = ''): Promise<void> {
     this.#port = await reservePort()
-    const listen = [{ name: 'http', default: `127.0.0.1:${await reservePort()}` }]
+    this.#appPort = await reservePort()
+    const listen = [{ name: 'http', default: `127.0.0.1:${this.#appPort}` }]
     const app = { ota: 1, name: 'site', start: ['node', 'server.cjs'], state: { class: 'none' } }
     // The server reads PORT, which only an app behind a proxy has.
     const handover = { proxy: 'bytes', warm: 2, observe: 2 }
     const checks = { health: { probe: { http: 'http:/' } }, handover }
-    mkdirSync(this.#path('site'), { recursive: true })
-    writeFileSync(this.#path('site/ota.json'), JSON.stringify({ ...app, ...checks, listen }))
-    writeFileSync(this.#path('site/server.cjs'), server)
-    writeFileSync(this.#path('passphrase'), 'a benchmark passphrase\n')
+    mkdirSync(this.path('site'), { recursive: true })
+    writeFileSync(this.path('site/ota.json'), JSON.stringify({ ...app, ...checks, listen }))
+    writeFileSync(this.path('site/server.cjs'), server)
+    writeFileSync(this.path('passphrase'), 'a benchmark passphrase\n')
     const init = `init --name bench --solo --slots 8 --memory 64MiB ${offline} --port ${this.#port}`
     await this.cpuOf(this.#publish(`${init} ${flags} ${signing}`))
   }
 
   /** Replaces the program beside the small server. */
   async setProgram(tree: string): Promise<void> {
-    await run('sh', ['-c', 'rm -rf "$1" && cp -R "$0" "$1"', tree, this.#path('site/program')])
+    await run('sh', ['-c', 'rm -rf "$1" && cp -R "$0" "$1"', tree, this.path('site/program')])
   }
 
   changeLine(): void {
-    appendFileSync(this.#path('site/server.cjs'), '// one more line\n')
+    appendFileSync(this.path('site/server.cjs'), '// one more line\n')
   }
 
   /** CPU seconds of a shell command and all its descendants. */
@@ -100,18 +111,38 @@ export class Workspace {
     return this.#start(`${node} run --home node --invite bench.invite ${offline}`)
   }
 
+  startDashboard(): ChildProcess {
+    return this.#start(this.#publish('dashboard --listen 0'))
+  }
+
   /** CPU seconds of a node's processes once it runs another release than `before`, and is idle. */
   async installed(node: ChildProcess, before: string): Promise<{ cpuS: number; current: string }> {
     const endMs = performance.now() + timeoutMs
     for (let last = 0; performance.now() < endMs && node.exitCode === null; await sleep(3_000)) {
-      if (readIfPresent(this.#path('log')).includes('"result":"failed"')) break
-      const current = readIfPresent(this.#path('node/current'))
+      if (readIfPresent(this.path('log')).includes('"result":"failed"')) break
+      const current = readIfPresent(this.path('node/current'))
       const ticks = familyTicks(node.pid ?? 0)
       const isDone = current !== before && current.includes('committed') && ticks - last < 15
       if (isDone) return { cpuS: ticks / 100, current }
       last = ticks
     }
-    throw new Error(`the node did not install the release: see ${this.#path('log')}`)
+    throw new Error(`the node did not install the release: see ${this.path('log')}`)
+  }
+
+  /** Makes the running version use every core until it is replaced. */
+  async spin(): Promise<void> {
+    await fetch(`http://127.0.0.1:${this.#appPort}/spin`)
+  }
+
+  /** Publishes one more line, and returns the seconds from then until the node has switched to it. */
+  async timeUpdate(): Promise<number> {
+    const current = (): string => readIfPresent(this.path('node/current'))
+    const before = current()
+    this.changeLine()
+    await this.release()
+    const startMs = performance.now()
+    await waitFor('the update', () => current() !== before, { timeoutMs, everyMs: 100 })
+    return (performance.now() - startMs) / 1_000
   }
 
   async close(): Promise<void> {
@@ -129,9 +160,5 @@ export class Workspace {
 
   #publish(args: string): string {
     return `"${process.execPath}" "${this.#bin}/ota-publish.js" ${args} --home publisher`
-  }
-
-  #path(name: string): string {
-    return join(this.#folder, name)
   }
 }

@@ -66,6 +66,7 @@ export const suiteCatalog = entriesOf({
 // prettier-ignore
 export const benchmarkCatalog = entriesOf({
   age: [program('bench/age'), 'the cost of networks that have run for years', 'root', 'minutes'],
+  commands: [program('bench/commands'), "every command and the library's calls, each beside its floor", 'zstd, micromamba', '10 minutes'],
   containers: [program('bench/containers'), "a container's network and handover, beside podman", 'root', 'minutes'],
   daemon: [program('bench/daemon-cpu'), "the daemon's CPU time in a rollout", '', 'minutes'],
   delta: [program('bench/delta'), 'the size of updates of real packages', 'npm', 'minutes'],
@@ -79,6 +80,7 @@ export const benchmarkCatalog = entriesOf({
   private: [program('bench/private'), 'private releases beside public ones', '', 'minutes'],
   proxy: [program('bench/proxy'), 'both proxies beside nginx', 'nginx, wrk', 'minutes'],
   release: [program('bench/release'), 'the time to publish and to install', 'zstd, umoci', 'minutes'],
+  rest: [program('bench/rest'), 'the wake-ups and CPU time of an idle daemon and dashboard', '', '4 minutes'],
   scale: [program('bench/scale', '--max-old-space-size=6000 '), 'gossip in large simulated networks', '6 GB of memory', 'minutes'],
   spread: [program('bench/spread'), 'the distribution of a release to many nodes', 'root', 'minutes'],
   trust: [collecting('bench/trust'), 'the admission of statements', '', 'minutes']
