@@ -71,8 +71,11 @@ export const publisherSteps: readonly Step[] = [
   pub('keys list'),
   pub('join'),
   pub('trust show', '--alone'),
-  signed('trust propose', '--drop release=me --add release=b.card -o add.req --alone'),
-  signed('trust rotate', '--drop me --add b.card -o rotate.req --alone'),
+  signed(
+    'trust propose',
+    '--drop release=me --add release=b.card -o add.req --alone || [ $? = 10 ]'
+  ),
+  signed('trust rotate', '--drop me --add b.card -o rotate.req --alone || [ $? = 10 ]'),
   signed('invite', '--slots 2 -o more.invite --alone'),
   signed('rekey', '--alone'),
   signed('revoke', 'more.invite --alone'),
