@@ -2,7 +2,8 @@
  * The released program is its node's only link. The rules:
  *
  * - A release that breaks the link does so for at most seven minutes at a time, and twice on a node. It
- *   is never halted, and if it does so from its start, it reaches no second node and does not complete.
+ *   is never halted, and if it does so from its start, it does not complete, and reaches only the canary
+ *   and the one member that may replace a silent canary.
  * - A link that fails by itself costs at most one test of the old version, and the release completes.
  * - A node that must be left alone never starts the old version again.
  */
@@ -168,7 +169,7 @@ class CutOffWorld extends ServiceWorld {
     if (tried === 0) return 'has not been started'
     // A hotfix does not wait for a silent canary, and a stage or an open network has several.
     if (afterMs > 0 || rollout !== 'default') return null
-    return this.isCompleted ? 'has completed' : tried > 1 ? `has reached ${tried} nodes` : null
+    return this.isCompleted ? 'has completed' : tried > 2 ? `has reached ${tried} nodes` : null
   }
 }
 
