@@ -108,6 +108,18 @@ function failingTimesMs({ switches, nowMs }: ServingNode, drawn: Drawn): readonl
   )
 }
 
+const endsAt = (atMs: number, { toMs }: Incident): boolean => Math.abs(toMs - atMs) <= 10 * SECOND
+
+/** Nobody can tell an outage that ends with both rollbacks, and never returns, from a bad release. */
+function hasEndedWithRollbacks({ switches }: ServingNode, { traffic }: Drawn): boolean {
+  const rollbacks = switches.filter(({ to }) => to === traffic.inService).map(({ atMs }) => atMs)
+  return (
+    rollbacks.length === 2 &&
+    traffic.incidents.some((one) => endsAt(rollbacks[0]!, one)) &&
+    traffic.incidents.slice(-1).some((last) => endsAt(rollbacks[1]!, last))
+  )
+}
+
 /** Each is null where it does not apply. */
 const rules: Readonly<Record<string, (node: ServingNode, drawn: Drawn) => boolean | null>> = {
   'a gross failure must end within two minutes': (node, drawn) =>
@@ -124,7 +136,7 @@ const rules: Readonly<Record<string, (node: ServingNode, drawn: Drawn) => boolea
   'the second attempt must not pass before the failure is due': (node, drawn) =>
     drawn.failingRate > 0 ? node.passedAttempts.every((attempt) => attempt === 1) : null,
   'a good release must pass in the end': (node, drawn) =>
-    drawn.failingRate > 0 ? null : node.result === 'passed'
+    drawn.failingRate > 0 || hasEndedWithRollbacks(node, drawn) ? null : node.result === 'passed'
 }
 
 export const outageRuleNames = Object.keys(rules)

@@ -33,6 +33,8 @@ export class ServingNode {
   canary = driver.emptyCanary
   nowMs: number
   running: Build
+  /** False for a launcher before 0.34.0, which does not name the paths that have never worked. */
+  namesPaths = true
   readonly switches: Switch[] = []
   readonly trace: string[] = []
   readonly passedAttempts: number[] = []
@@ -127,7 +129,8 @@ export class ServingNode {
         const counts = { ...emptyRoute, [demand.hangs ? 'unanswered' : 'failures']: failed }
         if (failed === 0) continue
         const name = `GET ${demand.path.replace('ID', ':id')}`
-        const paths = demand.hangs ? {} : { [name]: { failures: failed, refusals: 0 } }
+        const paths =
+          demand.hangs || !this.namesPaths ? {} : { [name]: { failures: failed, refusals: 0 } }
         const route = this.#table.find(key)
         add(route?.name ?? unmatchedRoute, route ? counts : { ...counts, paths })
       }

@@ -66,6 +66,12 @@ class FailingApp extends App {
     return this.#world.fails(release, this.#startedMs.get(release) ?? Infinity)
   }
 
+  /** In a staged rollout, the watch of the first nodes can end before the failure begins. */
+  isPastWatch(release: string): boolean {
+    const { fromMs, history } = this.#world
+    return history.cause !== 'age' && fromMs > this.#startedMs.get(release)! + HOUR
+  }
+
   protected override onStarted(slot: SlotName): void {
     super.onStarted(slot)
     this.#startedMs.set(this.slots[slot]!.release, this.#world.network.nowMs)
@@ -166,7 +172,8 @@ export async function playGross(
       const app = server.app as FailingApp
       app.count()
       const times = stretches.get(server)!
-      const fails = server.runs !== null && app.failsRequests(server.runs)
+      const { runs } = server
+      const fails = runs !== null && app.failsRequests(runs) && !app.isPastWatch(runs)
       if (fails) times.push((wasFailing.get(server) ? times.pop()! : 0) + stepMs)
       wasFailing.set(server, fails)
     }

@@ -65,6 +65,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/core/trust/derive-state.test.ts',
   'test/unit/core/trust/eviction.test.ts',
   'test/unit/core/trust/old-networks.test.ts',
+  'test/unit/daemon/node/analysis.test.ts',
   'test/unit/daemon/node/alarm-monitor.test.ts',
   'test/unit/daemon/node/baseline-restart.test.ts',
   'test/unit/daemon/node/era-signalling.test.ts',

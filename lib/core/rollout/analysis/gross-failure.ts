@@ -4,7 +4,7 @@
  */
 import { MINUTE } from '../../base/units.ts'
 import { unmatchedRoute } from '../../records/measurement.ts'
-import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import {
   hasPassed,
   regress,
@@ -23,6 +23,7 @@ import {
   isPath,
   withoutPaths
 } from './failure-scopes.ts'
+import { userOutcomes } from './routes.ts'
 import { addSamples, emptyRoute, emptySample, type Sample } from './sample.ts'
 import { newPathSignal, type Signal } from './signal.ts'
 import { addTallies, noTally, type Tally } from './usual.ts'
@@ -142,6 +143,9 @@ function newErrorsOf(
     ...failingPathsOf(replaced?.before ?? emptySample),
     ...(gross?.oldBugs.filter((one) => !isPath(one)) ?? [])
   ])
+  // A version whose routes served almost nothing is no refuge.
+  const { good, bad } = userOutcomes(baseline)
+  if (good < minRequests && bad >= minRequests) return () => false
   const ignoresNewPaths = ignoredKinds.includes('new-paths')
   return (scope) =>
     !failed.has(scope) &&

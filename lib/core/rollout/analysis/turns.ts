@@ -7,7 +7,7 @@ import { cutOffSignal, hasPassed, type Analysis } from './analysis.ts'
 import { isFailingGrossly } from './gross-failure.ts'
 
 /**
- * - `failing`: a gross failure may have begun.
+ * - `failing`: a gross failure may have begun, or the node asks the signers about one.
  * - `worse`: a declared reading is clearly worse than before the upgrade.
  * - `waiting`: the node wants to test the old version, and waits for its turn.
  * - `testing`, then `outage` or `works`: that test, and its result.
@@ -87,7 +87,8 @@ function stepInTest(
     return confirmations > 0 && analysis.watchMs > 0 ? 'passed' : null
   }
   if (state === 'failed') return confirmations > 1 ? 'failed' : null
-  if (state === 'inconclusive' || question !== null) return null
+  if (question !== null) return analysis.gross?.found ? 'failing' : null
+  if (state === 'inconclusive') return null
   if (confirmations > 0) return state === 'retrying' && !isRetryDue ? 'works' : 'retrying'
   // While both versions fail, the node may try them in turn.
   if (state === 'measuring' && attempt === 1) return isFailing ? 'failing' : null

@@ -68,6 +68,7 @@ import {
   analysisFacts,
   doubtsOf,
   milestoneOf,
+  raisesAlarm,
   quarantineReason,
   rollbackFault,
   rollbackTargets,
@@ -216,8 +217,7 @@ export class AnalysisController {
     const { attempt } = this.#store.canary
     const { pointer, op } = this.#deps.executor.state
     if (attempt === null || attempt.release !== pointer?.release || op?.state === 'back') return []
-    const isAlarm = ['regressed', 'failed'].includes(attempt.analysis.state)
-    return isAlarm && !asksAboutRegression(attempt.analysis) ? ['HEALTH_FAILED'] : []
+    return raisesAlarm(attempt.analysis) ? ['HEALTH_FAILED'] : []
   }
 
   get facts(): Pick<NodeFacts, 'analysis' | 'hasBaseline' | 'outOfStepFor'> {

@@ -129,6 +129,12 @@ export function withComparison(
   }
 }
 
+/** Whether the running release has regressed. A question is no alarm, unless it is about a gross failure. */
+export function raisesAlarm(analysis: Analysis): boolean {
+  if (asksAboutRegression(analysis)) return Boolean(analysis.gross?.found)
+  return analysis.state === 'regressed' || analysis.state === 'failed'
+}
+
 /** Differs whenever a doubt that delays the node's report begins or ends. */
 export function doubtsOf(attempt: Attempt | null, trustState: TrustState): string {
   const facts = attempt && analysisFacts(attempt, trustState)

@@ -47,3 +47,22 @@ test('a daemon that has not reported yet ends the status of the one before it', 
   await second.status.leave()
   t.is(hub.status.table.reportOf(pair.key)?.hasStopped, true)
 })
+
+test("a member's step in a test of the old version is passed on at once", async (t) => {
+  const network = makeNetwork()
+  const [knows, pair] = [[network.first], pairOf('web')]
+  const chain = [await makeNode(t, network, { knows })]
+  for (let hop = 0; hop < 3; hop++)
+    chain.push(await makeNode(t, network, { knows, peers: [chain.at(-1)!.gossip.address()!] }))
+  for (const { pool } of chain) Object.assign(pool, { memberOf: () => ({}) })
+  const [far, , , tester] = chain.map(({ gossip }) => gossip.status)
+  let step = 'failing'
+  const read = () => makeReport({ faults: { turn: { release: 'r', step, forMs: 0 } } })
+  const heard = () => far!.table.reportOf(pair.key)?.faults?.turn?.step
+  tester!.report({ pair, read })
+  await waitFor('the first status', () => heard() === 'failing')
+  step = 'works'
+  tester!.refresh()
+  await waitFor('the next step', () => heard() === 'works', { timeoutMs: 10_000 })
+  t.is(heard(), 'works')
+})

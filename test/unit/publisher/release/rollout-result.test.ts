@@ -225,6 +225,14 @@ test('a completed rollout is no success while an online member has yet to decide
     'measures the old version': { state: 'waiting', faults: regression('verifying') },
     'makes its second attempt': { release: id, faults: regression('measuring', 2) },
     'observes the old version after a crash': { state: 'waiting', faults: suspects },
+    'fails most requests': {
+      release: id,
+      faults: { turn: { release: id, step: 'failing', forMs: 0 } }
+    },
+    'waits for a tester': {
+      release: id,
+      faults: { turn: { release: id, step: 'waiting', forMs: 0 } }
+    },
     'rolls back': { release: id, state: 'rolling-back' },
     'has failed to roll back': {
       state: 'failed',

@@ -1,0 +1,75 @@
+/** How long a member waits for others that have the same symptom, whatever they claim. */
+import test from 'brittle'
+import { HOUR, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
+import {
+  awaitSecondAttempt,
+  type Members,
+  type OtherMember
+} from '../../../../../lib/core/rollout/analysis/turns.ts'
+import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
+import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
+import { AnalysedNode, route } from '../../../../support/core/analysis.ts'
+
+const settings = analysisSettings(compilePlan('auto', { nodes: 3 }))
+const site = (failures: number) => ({
+  routes: { 'GET /': route(100 - failures, 40, { failures }) }
+})
+
+function membersOf(others: readonly Partial<OtherMember>[], isOpenNetwork = false): Members {
+  const usual = { step: '', stepMs: 0, ageMs: 0, runsRelease: true, isAhead: false }
+  return { others: others.map((one) => ({ ...usual, ...one })), isOpenNetwork }
+}
+
+function passedNode(members: Members): AnalysedNode {
+  const node = new AnalysedNode({ isPaced: true }).serve(site(0), 20 * MINUTE, false)
+  node.context = { members: () => members }
+  return node.upgrade().serve(site(0))
+}
+
+/** The seconds from a total failure in the watch until the node rolls back, or null after half an hour. */
+function secondsUntilTest(...args: Parameters<typeof membersOf>): number | null {
+  const node = passedNode(membersOf(...args))
+  const fromMs = node.nowMs
+  node.serve(site(100), 30 * MINUTE)
+  return node.analysis.state === 'regressed' ? (node.nowMs - fromMs) / SECOND : null
+}
+
+test('a node tests the old version at once, in its turn, or after a bounded wait', (t) => {
+  t.is(secondsUntilTest([]), 70)
+  t.is(secondsUntilTest([{ step: 'works' }]), 70)
+  t.is(secondsUntilTest([{ step: 'waiting' }]), 80, 'it announces its wish first')
+  t.is(secondsUntilTest([{ step: 'testing', ageMs: 2 * MINUTE }]), 70, 'a silent tester')
+  t.is(secondsUntilTest([{ step: 'outage', stepMs: HOUR }]), 80, 'an earlier outage')
+  t.is(secondsUntilTest([{ step: 'outage' }]), 70 + 600, 'one member may be wrong')
+  t.is(secondsUntilTest([{ step: 'outage' }, { step: 'outage' }]), null)
+  t.is(secondsUntilTest([{ step: 'waiting', isAhead: true }]), 70 + 900, 'a member that lies')
+  t.is(secondsUntilTest([{ step: 'outage' }, { step: 'testing' }], true), 70 + 60, 'open network')
+})
+
+test('a node whose failure ends while it waits neither rolls back nor starts again', (t) => {
+  const node = passedNode(membersOf([{ step: 'outage' }])).serve(site(100), 8 * MINUTE)
+  t.is(node.view.decidedBy, 'outage-elsewhere')
+  const { state, attempt, waitedMs } = node.serve(site(0), 10 * MINUTE).analysis
+  t.alike([state, attempt, waitedMs], ['passed', 1, null])
+})
+
+test("one member makes the second attempt, and only a member's failure is adopted", (t) => {
+  const { analysis } = passedNode(membersOf([])).serve(site(100)).rollBack().serve(site(0))
+  const action = (members: Members, waitedMs = MINUTE): string =>
+    awaitSecondAttempt(analysis, waitedMs, members, settings).action
+  t.is(action(membersOf([{ step: 'works' }])), 'retry')
+  t.is(action(membersOf([{ step: 'works', isAhead: true }])), 'wait')
+  t.is(action(membersOf([{ step: 'retrying' }])), 'wait')
+  t.is(action(membersOf([{ step: 'retrying' }]), 2 * HOUR), 'retry')
+  t.is(action(membersOf([{ step: 'retrying', runsRelease: false, stepMs: HOUR }])), 'retry')
+  t.is(action(membersOf([{ step: 'retrying' }, { step: 'passed' }])), 'retry')
+  t.is(action(membersOf([{ step: 'failed' }])), 'roll-back')
+  t.is(action(membersOf([{ step: 'failed' }], true)), 'wait')
+})
+
+test('a node that cannot roll back asks at once, and never blames the release', (t) => {
+  const node = passedNode(membersOf([{ step: 'testing' }]))
+  node.context = { ...node.context, canRollBack: false }
+  t.ok(node.serve(site(100), 2 * MINUTE).view.hold)
+  t.is(node.serve(site(100), HOUR).view.decidedBy, 'gross-without-rollback')
+})
