@@ -23,8 +23,6 @@ interface Branch {
 
 /** Stands for the words at one position that are too rare for a route of their own. */
 export const anySegment = '*'
-/** Whether a route's name has more than placeholders. */
-export const hasWord = /\/[^:*]/
 const maxDepth = 8
 /** A position with more words than this may hold data, such as slugs or user names. */
 const maxFreeWords = 24
