@@ -242,6 +242,24 @@ test('a node that asks needs a person, also in its second attempt', (t) => {
   }
 })
 
+const worse = (step: string, forMs = 0) => ({
+  finding: { state: 'worse', text: 'the reading is worse' },
+  turn: { release: 'two', step, forMs }
+})
+
+test('a worse reading needs a person once the old version has not helped, or cannot be tested', (t) => {
+  const suspended = { kind: 'finding', nodes: named('a'), finding: null, hasStatus: true } as const
+  const needs = (...nodes: readonly OutlookNode[]) => {
+    const { outlook } = look({ state: 'hold', nodes, waits: [suspended] })
+    return outlook?.needsPerson === true ? outlook.remedies.slice(-2).map(({ kind }) => kind) : null
+  }
+  const waiter = canary({ faults: worse('waiting') })
+  t.is(needs(canary({ faults: worse('worse') })), null)
+  t.is(needs(waiter, makeRow('b', { faults: worse('testing') })), null)
+  t.alike(needs(waiter, makeRow('b', { faults: worse('outage') })), ['abort', 'widen'])
+  t.alike(needs(canary({ faults: worse('worse', 15 * MINUTE) })), ['abort', 'widen'])
+})
+
 test('a release that a node finds broken and keeps needs a person', (t) => {
   const nodes = [
     canary({ faults: { finding: { state: 'regressed', text: 'most requests fail' } } })
