@@ -159,7 +159,11 @@ export const fleetSteps: readonly Step[] = [
 
 /** After the library's calls, since they end the node. */
 export const lastSteps: readonly Step[] = [
-  step('ota-node rollback', 'on rollback --yes', ['start', 'list'], installs),
+  // The changes of variables must have been handed over.
+  step('ota-node rollback', 'on rollback --yes', ['start', 'list'], {
+    ...installs,
+    before: 'sleep 30'
+  }),
   on('quit')
 ]
 
