@@ -184,7 +184,8 @@ async function duplicate(socket: RawSocket): Promise<RawSocket> {
   return await new Promise((resolve, reject) => {
     const failed = (): void => reject(new Error('cannot duplicate the socket'))
     child.once('error', failed)
-    child.once('exit', failed)
+    // Its exit can be reported before its last message has been read.
+    child.once('close', failed)
     child.once('message', (_message, copy: unknown) => {
       if (isRaw(copy)) resolve(copy)
       else failed()
