@@ -162,9 +162,18 @@ test('a node whose release command outlasts an outage waits for a doubt', slow, 
   t.is((await playIncident(drawIncidentHistory(761))).violation, null)
 })
 
+// A queue halts as soon as it has synced, so only a plan with stages stays in that state for a while.
 test('apply --now says that a rollout is about to halt', slow, async (t) => {
-  for (const seed of [65, 228]) {
-    const { violation, trace } = await playIncident(drawIncidentHistory(seed))
+  for (const [seed, afterMs] of [
+    [65, 50 * SECOND],
+    [228, 130 * SECOND]
+  ] as const) {
+    const { violation, trace } = await playIncident({
+      ...drawIncidentHistory(seed),
+      rollout: 'staged',
+      servers: 8,
+      steps: [{ action: 'apply-now', afterMs }]
+    })
     t.alike([violation, trace.some((line) => line.endsWith('about to be halted'))], [null, true])
   }
 })
