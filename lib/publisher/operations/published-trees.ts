@@ -27,7 +27,6 @@ import { newestField } from '../pack/older-nodes.ts'
 import { cachedManifest, cachedOtaJson } from '../pack/pack.ts'
 import {
   cacheBlocks,
-  cachePatchBlocks,
   extractMetadata,
   withStoredFiles,
   type StoredFolder
@@ -60,7 +59,7 @@ type ReleasePack = ReleaseContent['packs'][number]
 
 /**
  * Returns the content of a published release, ready for a new draft. Patches that are no longer
- * available are made again. In a private network, where every release has its own key, it caches the plaintext.
+ * available are made again, as are those of a private network, where every release has its own key.
  * Throws `INCOMPLETE` if neither this home nor a peer has the files.
  * `check` is given a disk on which it can read each pack's folder.
  */
@@ -118,9 +117,8 @@ async function readPublishedTree(
 ): Promise<PublishedTree> {
   const { publisher, store, artifact, folder } = stored
   const { release, isPrivate, check } = options
-  const hasPatches = artifact.patch === null || (await store.hasWhole(artifact.patch))
-  const kept = hasPatches ? artifact.patch : null
-  const patch = isPrivate && kept !== null ? await cachePatchBlocks(operation, stored, kept) : kept
+  const { patch } = artifact
+  const hasPatches = patch === null || (!isPrivate && (await store.hasWhole(patch)))
   const tree = (await store.cipherOf(artifact.tree))?.plain ?? artifact.tree
   return await withStoredFiles(stored, async (files) => {
     const { otaJson, ignored, isPlain } = await extractMetadata(operation, stored, files)
@@ -135,7 +133,7 @@ async function readPublishedTree(
     // Only the published release tells which nodes can run the keys that this version does not know.
     const named = ignored.length > 0 ? release.body.policy.targeting.requires.daemon : ''
     const daemon = named || required?.version
-    const plain = { ...artifact, tree, patch }
+    const plain = { ...artifact, tree, patch: hasPatches ? patch : null }
     const pack = { file: { artifact: plain, folder, ...(daemon && { daemon }) }, otaJson }
     await check?.(pack, files.view(publisher.disk, folder))
     const layout =

@@ -1,5 +1,4 @@
 /** Reads what a command needs of a tree in the home's store, without unpacking the tree. */
-import { writeBlockFile } from '../../core/artifact/block-file.ts'
 import { CoreFiles } from '../../core/artifact/core-files.ts'
 import { leafHash } from '../../core/artifact/core-hasher.ts'
 import type { FileEntry } from '../../core/artifact/manifest.ts'
@@ -8,14 +7,13 @@ import type { PackLayout } from '../../core/artifact/pack.ts'
 import { plainOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import type { TreeHead } from '../../core/artifact/tree-head.ts'
 import { concat, type Bytes } from '../../core/base/bytes.ts'
-import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
+import type { Artifact } from '../../core/records/authority/release.ts'
 import { imageMetadataFile } from '../../core/records/image/metadata.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import { cryptBlock } from '../../core/trust/private/core-cipher.ts'
 import { batchDisk } from '../../host/system/batch-disk.ts'
 import type { ReleaseStore } from '../../net/feed/release-store.ts'
 import type { Operation, PublisherContext } from '../context.ts'
-import { cachePatches, patchFile } from '../home/patch-cache.ts'
 import { workCache } from './pack-work.ts'
 import { cachedOtaJson, cachePack, paramsFile, readOtaJson } from './pack.ts'
 import { decodePublishedOtaJson } from './published-ota-json.ts'
@@ -98,18 +96,4 @@ export async function cacheBlocks(
   await cache.putCore(core, head, ids)
   entries.prune()
   return { ...artifact, manifest, core, head, chunks, order, blockSizes }
-}
-
-/** Like `cacheBlocks`, for the tree's patches. Returns the core of their plaintext. */
-export async function cachePatchBlocks(
-  { dryRun }: Operation,
-  { publisher, store, artifact }: StoredFolder,
-  stored: CoreRef
-): Promise<CoreRef> {
-  const core = (await store.cipherOf(stored))?.plain ?? stored
-  if (dryRun) return core
-  await publisher.disk.makeFolder(publisher.paths.packs, 0o700)
-  await writeBlockFile(publisher.disk, patchFile(publisher, core.key), store.plainBlocks(stored))
-  await cachePatches(publisher, core, artifact.platform)
-  return core
 }
