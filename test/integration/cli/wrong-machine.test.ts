@@ -5,17 +5,20 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { transformSync } from 'esbuild'
 import { diagnoseAddon, explainHostError } from '../../../lib/host/system/host-errors.ts'
+import { InProcessSigners, useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
 import { runNodeCli } from '../../support/cli/node-cli.ts'
+
+useFastKeyDerivation()
 
 const network = `${'y'.repeat(51)}o`
 
 /** Runs a program to its end, with `preload` loaded into it and into its children. */
-async function runWith(t: TestContext, preload: string, line: string) {
+async function runWith(t: TestContext, preload: string, line: string, home?: string) {
   const folder = await t.tmp()
   const [program, ...args] = line.split(' ')
   writeFileSync(join(folder, 'preload.cjs'), preload)
   const env = { HOME: folder, NODE_OPTIONS: `--require ${join(folder, 'preload.cjs')}` }
-  const argv = [`dist/bin/${program}.js`, ...args, '--home', join(folder, 'home')]
+  const argv = [`dist/bin/${program}.js`, ...args, '--home', home ?? join(folder, 'home')]
   return spawnSync(process.execPath, argv, { env, encoding: 'utf8', timeout: 100_000 })
 }
 
@@ -60,8 +63,13 @@ test('a missing library ends both programs with its package', { timeout: 120_000
       throw Object.assign(new Error(text), { code: 'ERR_DLOPEN_FAILED' })
     }`
   const local = '--bootstrap none --host 127.0.0.1'
-  for (const line of [`ota-node run --network ${network} ${local}`, `ota-publish seed ${local}`]) {
-    const { status, stderr } = await runWith(t, preload, line)
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'], '--open')
+  for (const [line, home] of [
+    [`ota-node run --network ${network} ${local}`],
+    [`ota-publish seed ${local}`, signers.person('a').home]
+  ] as const) {
+    const { status, stderr } = await runWith(t, preload, line, home)
     t.is(status, 2, line)
     t.is(stderr.match(/hint: run: apt install .*libatomic1/g)?.length, 1, stderr)
     t.absent(/bug|^ +at /m.test(stderr))
