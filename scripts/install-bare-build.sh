@@ -1,15 +1,15 @@
 #!/bin/sh
 # Installs bare-build, with which a test makes an executable, into build/. It is too large (700 MB)
-# for a development dependency.
+# for a development dependency. It has a lockfile, because newer addons crash Node 20.
 set -eu
 cd "$(dirname "$0")/.."
 
-version=0.2.8
-folder=$PWD/build/bare-build-$version
-if [ ! -x "$folder/node_modules/.bin/bare-build" ]; then
+folder=$PWD/build/bare-build-tool
+if [ ! -x "$folder/node_modules/.bin/bare-build" ] ||
+  ! cmp -s scripts/bare-build/package-lock.json "$folder/package-lock.json"; then
   mkdir -p "$folder"
-  echo '{}' >"$folder/package.json"
-  npm install --silent --prefix "$folder" "bare-build@$version"
+  cp scripts/bare-build/package.json scripts/bare-build/package-lock.json "$folder"
+  npm ci --silent --prefix "$folder"
 fi
 ln -sf "$folder/node_modules/.bin/bare-build" build/bare-build
 echo "$PWD/build/bare-build"

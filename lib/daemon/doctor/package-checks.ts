@@ -1,8 +1,11 @@
 /** The `doctor` checks of native addons and dependency versions. */
 import { execFile } from 'node:child_process'
-import { existsSync, readFileSync, realpathSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { join } from 'node:path'
+import {
+  findInstalled,
+  packageRoot,
+  readPins,
+  type InstalledPackage
+} from '../../host/system/installed-packages.ts'
 import { diagnoseAddon } from '../../host/system/host-errors.ts'
 import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
 
@@ -17,19 +20,6 @@ export const addons: Readonly<Record<string, 'required' | 'optional'>> = {
   koffi: 'optional'
 }
 
-interface Manifest {
-  readonly version?: string
-  readonly dependencies?: Readonly<Record<string, string>>
-  readonly optionalDependencies?: Readonly<Record<string, string>>
-}
-
-interface InstalledPackage {
-  readonly name: string
-  readonly folder: string
-  readonly version: string | undefined
-}
-
-const packageRoot = join(import.meta.dirname, '..', '..', '..', '..')
 const reinstall = 'reinstall Upswell globally or in a project of its own'
 const loadScript = `try { require(process.argv[1]) } catch (error) {
   console.log(String((error.cause ?? error).message).split('\\n')[0])
@@ -37,9 +27,8 @@ const loadScript = `try { require(process.argv[1]) } catch (error) {
 }`
 
 /** Loads every addon of the package at `root`, and compares installed with pinned versions. */
-export async function checkPackages(root = packageRoot): Promise<readonly Finding[]> {
-  const declared = Object.entries(dependenciesOf(readManifest(root)))
-  const pins = new Map(declared.filter(([, range]) => /^\d+\.\d+\.\d+$/.test(range)))
+export async function checkPackages(root = packageRoot()): Promise<readonly Finding[]> {
+  const pins = readPins(root)
   const installed = findInstalled(root, [...Object.keys(addons), ...pins.keys()])
   return [...(await checkAddons(installed)), checkVersions(installed, pins)]
 }
@@ -86,40 +75,4 @@ function checkVersions(
   return drifted.length === 0
     ? finding('packages', 'ok', 'no dependency differs from its pinned version')
     : finding('packages', 'warn', `untested versions: ${drifted.join(', ')}`, reinstall)
-}
-
-/** Every copy of the named packages that `root` loads, directly or through one of them. */
-function findInstalled(root: string, names: readonly string[]): readonly InstalledPackage[] {
-  const found = new Map<string, InstalledPackage>()
-  const visit = (from: string, name: string): void => {
-    const folder = resolvePackage(from, name)
-    if (folder === null || found.has(folder)) return
-    const manifest = readManifest(folder)
-    found.set(folder, { name, folder, version: manifest.version })
-    for (const child of Object.keys(dependenciesOf(manifest))) {
-      if (names.includes(child)) visit(folder, child)
-    }
-  }
-  for (const name of names) visit(root, name)
-  return [...found.values()]
-}
-
-/** Searches the module paths itself, because `exports` can hide a package.json. */
-function resolvePackage(from: string, name: string): string | null {
-  const paths = createRequire(join(from, 'package.json')).resolve.paths(name) ?? []
-  const parent = paths.find((path) => existsSync(join(path, name, 'package.json')))
-  return parent === undefined ? null : realpathSync(join(parent, name))
-}
-
-/** A missing or damaged manifest reads as empty, and so shows up as a wrong version. */
-function readManifest(folder: string): Manifest {
-  try {
-    return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest
-  } catch {
-    return {}
-  }
-}
-
-function dependenciesOf(manifest: Manifest): Readonly<Record<string, string>> {
-  return { ...manifest.dependencies, ...manifest.optionalDependencies }
 }

@@ -1,12 +1,15 @@
-// Without Node-API 10, loading fs-native-extensions 1.6.0 ends with SIGSEGV. So does this stand-in.
-import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
+// Without Node-API 10, loading the newest addons ends with SIGSEGV. So do these stand-ins.
+import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { runScript } from '../../support/library/bare.ts'
 import { installVersions, offlineOptions } from '../../support/library/installed-folder.ts'
 import { distPath, repoRoot } from '../../support/paths.ts'
 
-const chain = ['corestore', 'hypercore', 'hypercore-storage', 'device-file', 'fd-lock']
+const chain =
+  'corestore hypercore hypercore-storage device-file fd-lock hyperswarm hyperdht dht-rpc sodium-universal'.split(
+    ' '
+  )
 const remedy =
   /fs-native-extensions 1\.6\.0.*npm install --save-exact fs-native-extensions@1\.5\.1/s
 
@@ -14,26 +17,30 @@ const inRepo = (name: string) => join(repoRoot, 'node_modules', name)
 const filter = (path: string) => !/\.(?:map|d\.ts)$/.test(path)
 
 /** Upswell has its pinned addon, and `hoisted` is the version that the project's corestore gets. */
-async function projectWith(t: TestContext, hoisted: string, nested: readonly string[] = []) {
+async function projectWith(
+  t: TestContext,
+  hoisted: string,
+  nested: readonly string[] = [],
+  addon = 'fs-native-extensions'
+) {
   const project = await t.tmp()
   const inProject = (...path: string[]) => join(project, 'node_modules', ...path)
   cpSync(distPath('lib'), inProject('upswell/dist/lib'), { recursive: true, filter })
   cpSync(distPath('bin'), inProject('upswell/dist/bin'), { recursive: true, filter })
   cpSync('package.json', inProject('upswell/package.json'))
-  for (const folder of ['upswell/node_modules', 'fs-native-extensions'])
-    mkdirSync(inProject(folder))
-  for (const name of ['fs-native-extensions', ...nested])
+  for (const folder of ['upswell/node_modules', addon]) mkdirSync(inProject(folder))
+  for (const name of [addon, ...nested])
     symlinkSync(inRepo(name), inProject('upswell/node_modules', name))
   for (const name of readdirSync('node_modules')) {
     if (chain.includes(name)) cpSync(inRepo(name), inProject(name), { recursive: true })
-    else if (name !== 'fs-native-extensions') symlinkSync(inRepo(name), inProject(name))
+    else if (name !== addon) symlinkSync(inRepo(name), inProject(name))
   }
   const source =
-    hoisted === '1.6.0'
+    hoisted !== '1.5.0'
       ? "process.kill(process.pid, 'SIGSEGV')"
-      : `module.exports = require(${JSON.stringify(inRepo('fs-native-extensions'))})`
-  writeFileSync(inProject('fs-native-extensions/index.js'), source)
-  writeFileSync(inProject('fs-native-extensions/package.json'), `{ "version": "${hoisted}" }`)
+      : `module.exports = require(${JSON.stringify(inRepo(addon))})`
+  writeFileSync(inProject(addon, 'index.js'), source)
+  writeFileSync(inProject(addon, 'package.json'), `{ "version": "${hoisted}" }`)
   return async (code: string, nodeApi = '9') => {
     const claim = `Object.defineProperty(process.versions, 'napi', { value: '${nodeApi}' });`
     return await runScript(project, claim + code, process.execPath)
@@ -81,4 +88,21 @@ test('nothing is refused where the addon cannot crash', { timeout: 120_000 }, as
   t.ok(unused.end === 0 && remedy.test(unused.stderr), "only the app's own corestore would crash")
   const newer = await run(load, '10')
   t.alike([newer.end, newer.stderr], [0, ''], 'a newer Node-API')
+})
+
+test('each such addon is named, also in a later version', { timeout: 120_000 }, async (t) => {
+  const { dependencies } = JSON.parse(readFileSync('package.json', 'utf8')) as {
+    dependencies: Record<string, string>
+  }
+  for (const [addon, version] of [
+    ['rocksdb-native', '3.21.2'],
+    ['sodium-native', '5.10.0'],
+    ['udx-native', '1.22.3']
+  ] as const) {
+    const run = await projectWith(t, version, [], addon)
+    const { end, stderr } = await run("await import('upswell')")
+    t.is(end, 1, addon)
+    t.ok(stderr.includes(`${addon} ${version},`), stderr)
+    t.ok(stderr.includes(`--save-exact ${addon}@${dependencies[addon]}"`))
+  }
 })
