@@ -65,6 +65,11 @@ export function readChildren(pid: number): readonly number[] {
   )
 }
 
+/** Whether it is process 1 of a PID namespace below this one. */
+export function isContainerInit(pid: number): boolean {
+  return /^NSpid:.*\d\t1$/m.test(readProc(`${pid}/status`))
+}
+
 export function listDescriptors(pid: Pid): readonly number[] {
   return listNumbers(`/proc/${pid}/fd`)
 }

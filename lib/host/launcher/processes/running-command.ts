@@ -1,8 +1,9 @@
 /** Follows a worker or scheduled job and what it starts, on the host or in a container. */
 import type { Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { noop } from '../../../core/base/noop.ts'
 import { signalNumber } from '../../container/signals.ts'
-import { readChildren, runningSince } from '../../system/proc.ts'
+import { isContainerInit, readChildren, runningSince } from '../../system/proc.ts'
 import { stopGroup, stopTree, withDeadline } from '../process-group.ts'
 import { ProcessTree, stopOrphans } from '../process-tree.ts'
 import type { Started } from '../start-process.ts'
@@ -26,6 +27,7 @@ export interface RunningCommand {
 
 /** For a container to exit once it may. The starter is killed after that. */
 const containerExitMs = 5_000
+const runtimePollMs = 20
 
 export function followCommand(started: Started, order: ProcessOrder): RunningCommand {
   const { stream } = started
@@ -70,11 +72,14 @@ function inContainer(
       resolve({ code: Number.parseInt(bytes.toString(), 10), signal: null })
     })
   })
-  const exited = Promise.race([reported, starter.exited])
+  const isStarterRunning = (): boolean => child.exitCode === null && child.signalCode === null
   const firstProcess = (): number | undefined =>
-    child.exitCode === null && child.signalCode === null
-      ? runningChildren(child.pid as number)[0]
-      : undefined
+    isStarterRunning() ? runningChildren(child.pid as number).find(isContainerInit) : undefined
+  const exited = Promise.race([reported, starter.exited]).then(async (exit) => {
+    // A short command can end before the runtime has left the first process to the starter.
+    while (isStarterRunning() && firstProcess() === undefined) await sleep(runtimePollMs)
+    return exit
+  })
   const orphans = (): readonly number[] => {
     const first = firstProcess()
     return first === undefined ? [] : runningChildren(first)
@@ -102,5 +107,10 @@ function inContainer(
 }
 
 function runningChildren(pid: number): readonly number[] {
-  return readChildren(pid).filter((child) => runningSince(child) !== null)
+  const listed = readChildren(pid)
+  const running = listed.filter((child) => runningSince(child) !== null)
+  // A child that has exited since the listing may have left one of its own.
+  const isOutdated =
+    running.length === 0 && readChildren(pid).some((child) => !listed.includes(child))
+  return isOutdated ? runningChildren(pid) : running
 }
