@@ -155,11 +155,13 @@ function openFailures(facts: OutlookFacts): Need | null {
   return { cause: 'failed', text: failedText(facts), remedies }
 }
 
-/** A node does not leave the signers' rollback by itself, even if that fails its requests. */
+/** A node does not leave the signers' rollback by itself, even if that fails its requests. It passes it after an outage. */
 function brokenRollback(facts: OutlookFacts): Need | null {
   const { view, nodes, release } = facts
-  const [first, ...others] = problemsWith(facts, 'regression').filter(({ node }) =>
-    nodes.some(({ key, faults }) => key === node?.key && faults?.finding?.state === 'regressed')
+  const [first, ...others] = problemsWith(facts, 'regression').filter(
+    ({ node, explainedBy }) =>
+      explainedBy === undefined &&
+      nodes.some(({ key, faults }) => key === node?.key && faults?.finding?.state === 'regressed')
   )
   if (first === undefined || !waitOfKind(view.waits, 'finding')) return null
   const names = namesOf([first, ...others].flatMap(({ node }) => node ?? []))
