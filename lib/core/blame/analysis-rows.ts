@@ -70,7 +70,7 @@ export interface AnalysisRow extends Row<
 
 const whileNewVersionServes: readonly AnalysisRow[] = [
   {
-    name: 'old-nodes-fail-too',
+    name: 'both-measure-worse',
     when: { oldVersion: 'fails' },
     action: 'wait',
     fault: 'outage',

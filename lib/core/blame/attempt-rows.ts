@@ -81,7 +81,7 @@ const whenOldVersionWorks: readonly AttemptRow[] = [
       'The node lost all peers at two attempts, and reached them with the previous version, so it stays on that version, blocks the rollout and asks the signers.'
   },
   {
-    name: 'failure-returned',
+    name: 'regression-returned',
     when: { oldVersion: 'works', isRepeat: true },
     action: 'roll-back',
     fault: 'release',

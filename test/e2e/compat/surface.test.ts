@@ -1,3 +1,5 @@
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import test from 'brittle'
 import { current, lastRelease } from './builds.ts'
 import {
@@ -8,7 +10,7 @@ import {
 } from '../../support/compat/contract.ts'
 import { commandsOf, emittedNames, exportsOf } from './surface.ts'
 
-const { name, fixtures } = lastRelease
+const { name, commit, fixtures } = lastRelease
 
 test(`exports, methods and exit codes of ${name} still exist`, async (t) => {
   assertContract(t, `${fixtures}exports.json`, await exportsOf(current))
@@ -20,6 +22,41 @@ test(`commands and flags of ${name} still exist`, (t) => {
 
 test(`log events, JSON tags and metrics of ${name} keep their names and fields`, (t) => {
   assertContract(t, `${fixtures}emitted.json`, emittedNames(current))
+})
+
+/** The rows that one procedure has replaced, by the row that now serves their symptom too. */
+const mergedRows: Readonly<Record<string, readonly string[]>> = {
+  'second-attempt': [
+    'second-start',
+    'second-start-after-outage',
+    'machine-up-once',
+    'standstill-ended'
+  ],
+  'regression-returned': ['machine-down-only-with-release', 'standstill-returned'],
+  'migration-or-outage': ['old-may-be-migrated'],
+  'never-attributed': ['both-keep-failing'],
+  'attempt-after-outage': ['start-after-outage'],
+  'old-version-under-test': ['standstill-under-test'],
+  'variables-refused': ['variables-regressed', 'variables-stopped-jobs'],
+  'variables-failed': ['variables-of-first-install']
+}
+
+function actionsByRow(page: string): ReadonlyMap<string, string> {
+  const rows = page.matchAll(/^\| ([a-z][a-z-]*) \| [^|]+ \| ([a-z-]+) \|/gm)
+  return new Map([...rows].map(([, row = '', action = '']) => [row, action]))
+}
+
+// `why --json` and log events print these names.
+test(`the rows of the table of blame of ${name} keep their names, unless merged`, (t) => {
+  const page = 'spec/blame.md'
+  const before = actionsByRow(String(execFileSync('git', ['show', `${commit}:${page}`])))
+  const now = actionsByRow(readFileSync(page, 'utf8'))
+  t.alike(
+    new Set([...before.keys()].filter((row) => !now.has(row))),
+    new Set(Object.values(mergedRows).flat())
+  )
+  for (const [row, replaced] of Object.entries(mergedRows))
+    for (const old of replaced) t.is(now.get(row), before.get(old), `${row} acts as ${old} did`)
 })
 
 function contractOf(value: object, subject = 'event'): Contract {

@@ -164,7 +164,7 @@ const situations: Readonly<Record<string, readonly [string, () => Promise<string
     'measuring 1 blocks',
     () => stateAt(60, { ...castsNoVote(), canRollBack: false })
   ],
-  'failure-returned': ['halted 1 2', () => outcome(fleetOf(castsNoVote()))],
+  'regression-returned': ['halted 1 2', () => outcome(fleetOf(castsNoVote()))],
   'second-attempt': ['completed 3 1', () => outcome(fleetOf(pausing([[0, 8]])))],
   'standstill-ended-late': [
     'completed 3 2',

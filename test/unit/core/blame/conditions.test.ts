@@ -117,7 +117,7 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ hasWorkedNowhere: false }, 'second-attempt'],
     [{ isFirstAttempt: false }, 'second-attempt']
   ],
-  'cut-off-returned': [[{ signal: 'process' }, 'failure-returned']],
+  'cut-off-returned': [[{ signal: 'process' }, 'regression-returned']],
   'cut-off-again': [[{ wasCutOffOnBoth: false }, 'peers-lost']],
   'cut-off-with-mirror': [[{ hasMirror: false }, 'peers-lost']],
   'cut-off-member': [[{ isMember: false }, 'peers-lost']],

@@ -10,7 +10,7 @@ import { covers, overlapsOf, pairs, tables } from '../../../support/core/blame-t
 const permitted: Readonly<Record<string, string>> = {
   'both-fail': 'verify-never-passed never-attributed attempt-after-outage',
   'outage-at-every-attempt': 'never-attributed',
-  'attempt-after-boot': `only-new-fails failure-returned second-attempt cut-off-returned
+  'attempt-after-boot': `only-new-fails regression-returned second-attempt cut-off-returned
     variables-failed-twice`,
   'no-test-after-boot': `first-install-failed no-way-to-test brief-crashes-without-rollback
     fails-without-rollback`,
@@ -45,10 +45,10 @@ const permitted: Readonly<Record<string, string>> = {
   accepted: `lost-with-rollback symptom-ended follower-readings old-worker-running
     finding-in-rollback resource-use guess-in-hotfix guess output-without-rollback
     lasting-without-rollback regression old-version-no-better new-paths-returned
-    new-paths-without-rollback old-nodes-fail-too new-routes-returned gross-without-rollback`,
+    new-paths-without-rollback both-measure-worse new-routes-returned gross-without-rollback`,
   'lost-with-rollback': `symptom-ended old-worker-running finding-in-rollback guess-in-hotfix
     guess output-without-rollback lasting-without-rollback regression old-version-no-better
-    new-paths-returned new-paths-without-rollback old-nodes-fail-too`,
+    new-paths-returned new-paths-without-rollback both-measure-worse`,
   'old-bug': 'migration-or-outage attempt-after-outage both-fail',
   'incident-before-release': 'migration-or-outage never-attributed attempt-after-outage both-fail',
   'empty-queue': `migration-or-outage readings-changed change-before-release change-after-widening
@@ -92,14 +92,14 @@ const permitted: Readonly<Record<string, string>> = {
   'start-after-planned-exit': 'starts-used-up',
   'start-after-boot': 'starts-used-up',
   'start-of-outage-fix': 'starts-used-up',
-  'old-nodes-fail-too': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
-  'accepted-after-rollback': `variables-refused attempt-after-boot failure-returned only-new-fails
+  'both-measure-worse': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
+  'accepted-after-rollback': `variables-refused attempt-after-boot regression-returned only-new-fails
     second-attempt machine-down-with-both standstill-ended-late standstill-outlasted-rollout
     standstill-on-both empty-queue old-bug incident-before-release migration-or-outage both-fail
     readings-changed change-before-release change-after-widening outage-at-every-attempt
     verify-never-passed never-attributed attempt-after-outage cut-off-returned
     variables-failed-twice variables-not-retried cut-off-on-both readings-worse-on-most`,
-  'variables-refused': `attempt-after-boot failure-returned only-new-fails second-attempt
+  'variables-refused': `attempt-after-boot regression-returned only-new-fails second-attempt
     variables-failed-twice`,
   'only-new-fails': 'second-attempt',
   'machine-down-with-both': `migration-or-outage both-fail readings-changed change-before-release
@@ -117,8 +117,8 @@ const permitted: Readonly<Record<string, string>> = {
   'awaits-tester': 'tester',
   'chooses-tester': 'tester',
   'second-attempt-failed-elsewhere': 'awaits-second-attempt',
-  'cut-off-returned': 'failure-returned',
-  'failure-returned': 'variables-failed-twice',
+  'cut-off-returned': 'regression-returned',
+  'regression-returned': 'variables-failed-twice',
   'second-attempt': 'variables-failed-twice',
   'variables-failed-twice': `variables-not-retried migration-or-outage both-fail readings-changed
     change-before-release outage-at-every-attempt never-attributed attempt-after-outage`,

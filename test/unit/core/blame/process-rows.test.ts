@@ -297,15 +297,19 @@ const scenarios: readonly Scenario[] = [
   ['second-attempt', 'old', () => outcome(retried(breakStarts(workedElsewhere(), releaseB)))],
   ['second-attempt', 'old', () => outcome(retried(breakStarts(withOutages(1, fresh()), releaseB)))],
   [
-    'failure-returned',
+    'regression-returned',
     'old own',
     () => outcome(retried(retried(breakStarts(withOutages(1, fresh()), releaseB))))
   ],
   ['only-new-fails', 'old own', () => outcome(retried(breakStarts(fresh(), releaseB)))],
   ['no-way-to-test', 'new', () => outcome(after(HOUR, crash(upgraded(2, oneWay), releaseB)))],
   ['no-way-to-test', null, () => repaired(crash(upgraded(2, oneWay), releaseB)).state.op],
-  ['failure-returned', 'old own', () => outcome(retried(rebooted(crash(upgraded(2), releaseB))))],
-  ['failure-returned', 'old own', () => outcome(crash(completed(2), releaseB))],
+  [
+    'regression-returned',
+    'old own',
+    () => outcome(retried(rebooted(crash(upgraded(2), releaseB))))
+  ],
+  ['regression-returned', 'old own', () => outcome(crash(completed(2), releaseB))],
   ['brief-crashes-without-rollback', 'new', () => outcome(migratedInOutage(25 * SECOND))],
   ['brief-crashes-without-rollback', null, () => migratedInOutage(25 * SECOND).state.op],
   ['fails-without-rollback', 'new own', () => outcome(migratedInOutage(80 * SECOND))],

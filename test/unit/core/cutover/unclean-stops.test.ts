@@ -216,7 +216,7 @@ test('each row about the machine is carried out', (t) => {
   t.is(outage.crash(1, MINUTE).sim.serving, releaseB, 'a reset while the cluster is down')
   t.is(outage.crash(1, MINUTE).sim.serving, releaseA, 'the next one, outside that outage')
   const machines = [supply, outage, hangs(onTrial(), MINUTE), onTrial(oneWay).crash(3, MINUTE)]
-  const afterTest = ['machine-down-with-both', 'second-attempt', 'failure-returned']
+  const afterTest = ['machine-down-with-both', 'second-attempt', 'regression-returned']
   const rows = machines.flatMap((machine) => machine.rows)
   t.alike(
     [...machineRows.map(({ name }) => name), ...afterTest].filter((name) => !rows.includes(name)),

@@ -239,7 +239,7 @@ test('a crashing version is rolled back, reported and quarantined', async (t) =>
     text,
     release: blamed
   } = harness.logged.findLast(({ event }) => event === 'blame')!.facts
-  t.alike([row, blamed], ['failure-returned', nameOf(second)])
+  t.alike([row, blamed], ['regression-returned', nameOf(second)])
   t.alike((await harness.node.why(nameOf(second))).decision, { row, text })
 })
 

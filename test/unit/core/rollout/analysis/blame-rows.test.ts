@@ -149,7 +149,7 @@ function usualAfterOutage(): string {
 const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   accepted: ['not-measured', () => stateAfter([busy, idle], { accepted: ['idle'] })],
   'lost-with-rollback': ['not-measured', () => stateAfter([busy, idle], { isRollback: true })],
-  'failure-returned': ['failed', () => stateAfter([busy, failing, busy, failing, busy])],
+  'regression-returned': ['failed', () => stateAfter([busy, failing, busy, failing, busy])],
   'second-attempt': ['retrying', () => stateAfter([busy, failing, busy])],
   'empty-queue': ['retrying', () => stateAfter([busy, idle, idle, idle])],
   'migration-or-outage': [
@@ -177,7 +177,7 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
     () => stateAfter([busy, ...Array.from({ length: 5 }, () => outage).flat()])
   ],
   'attempt-after-outage': ['retrying', () => stateAfter([busy, ...outage])],
-  'old-nodes-fail-too': [
+  'both-measure-worse': [
     'regressed',
     () => stateAfter([site(0), site(40), site(40)], { ...noRollback, failsOnOldNodes: true })
   ],
