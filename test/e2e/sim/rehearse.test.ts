@@ -66,6 +66,19 @@ test('--json prints one object per event and the final result last', async (t) =
   t.is(lines[1]?.data['exposedPpm'], 1_000_000)
 })
 
+test('a moment has a remedy only while the rollout needs its signers', async (t) => {
+  const { stdout } = await rehearse('--open', '--nodes', '20', '--effect', 'crash=500x', '--json')
+  const moments = stdout
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line) as { tag: string; data: Record<string, unknown> })
+    .filter(({ tag }) => tag === 'moment')
+  t.alike(
+    new Set(moments.map(({ data }) => `${String(data['phase'])} ${typeof data['remedy']}`)),
+    new Set(['waiting undefined', 'filling undefined', 'hold string'])
+  )
+})
+
 test('a plan file is simulated, and validated as by propose', async (t) => {
   const file = join(await t.tmp(), 'plan.json')
   writeFileSync(file, '{"plan":"small","gate":{"settle":"30s"}}')

@@ -193,8 +193,11 @@ function reportRun({ out }: CommandContext, result: SimulationResult, runs: numb
     lines
   )
   if (runs > 1) return
-  for (const { waits, ...moment } of moments)
-    out.result('moment', { ...moment, reasons: describeWaits(waits) }, null)
+  for (const { waits, ...moment } of moments) {
+    const [remedy] = describeWaits(waits.filter(({ kind }) => kind === 'signers'))
+    const reasons = describeWaits(waits)
+    out.result('moment', { ...moment, reasons, ...(remedy !== undefined && { remedy }) }, null)
+  }
 }
 
 function readRequestRate({ flags, out }: CommandContext, policy: Policy): number {
