@@ -423,11 +423,8 @@ export class Node extends Resource {
     if (id === null) throw new OtaError('NOTHING_TO_DO', 'there is no release to apply')
     const parts = { queue: this.#queue, executor: this.#executor, operator: this.#operator }
     const target = { id, isNamed: release !== '' }
-    const result = await applyRelease(
-      { ...parts, snapshot: () => this.#snapshot() },
-      target,
-      options
-    )
+    const snapshot = () => this.#controller.flush().then(() => this.#snapshot())
+    const result = await applyRelease({ ...parts, snapshot }, target, options)
     if (options.force === true) this.#stops?.override(result.release)
     this.#controller.scheduleReconcile()
     if (!options.now || result.waits !== null) return result

@@ -166,7 +166,9 @@ test('a node whose release command outlasts an outage waits for a doubt', slow, 
 test('apply --now says that a rollout is about to halt', slow, async (t) => {
   for (const [seed, afterMs] of [
     [65, 50 * SECOND],
-    [228, 130 * SECOND]
+    [228, 130 * SECOND],
+    // In the second of the deciding report.
+    [228, 87_022]
   ] as const) {
     const { violation, trace } = await playIncident({
       ...drawIncidentHistory(seed),

@@ -199,7 +199,10 @@ export async function applyRelease(
   })
   await operator.recordApply(name, options)
   if (isRetry) await executor.dispatch({ tag: 'clear', release: name })
-  const waits = isAboutToHalt(snapshot, id) ? aboutToHaltText : remainingWait(why, options)
+  // The deciding report may have come meanwhile.
+  const waits = isAboutToHalt(await takeSnapshot(), id)
+    ? aboutToHaltText
+    : remainingWait(why, options)
   if (options.now && waits === null && executor.state.op?.release === name)
     await executor.dispatch({ tag: 'start-again' })
   if (options.now) await endObstacle(executor, name, snapshot)
