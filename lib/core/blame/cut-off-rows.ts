@@ -12,7 +12,7 @@ export interface CutOffFacts {
   readonly hasMirror: boolean
   /** The app is under `maxUnavailable`. */
   readonly isMember: boolean
-  /** The app has just answered a request, other than a health check. */
+  /** The app has just answered a request from outside, other than a health check. */
   readonly isServing: boolean
   /** The node may start the previous version: no floor forbids that, and no data would be lost. */
   readonly canRollBack: boolean

@@ -11,6 +11,8 @@ export interface RequestCounts {
   readonly resets: number
   /** Requests that the client gave up before a response. Not part of `requests`. */
   readonly aborted: number
+  /** Responses below status 400 to clients on this machine. Absent with a launcher before 0.34.0. */
+  readonly local?: number
   /**
    * Histogram of the time from the end of a request to the head of its response; see
    * `latencyBucket`. Includes requests aborted after a second or more, so that a hang is visible.

@@ -94,7 +94,7 @@ export function measuredMetrics(measurements: Measurements | undefined): readonl
         labels: { release: app.release, slot: app.slot, ...entry.labels }
       }))
     )
-  const count = (key: Exclude<keyof RequestCounts, 'latency'>): Metric['values'] =>
+  const count = (key: Exclude<keyof RequestCounts, 'latency' | 'local'>): Metric['values'] =>
     each(({ http }) => http && sample(http[key]))
   return [
     counter('app_requests_total', 'Requests answered or dropped.', count('requests')),

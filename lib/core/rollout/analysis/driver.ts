@@ -140,6 +140,8 @@ export interface TrafficWindow {
   readonly activities?: ReadonlyMap<string, Activities>
   /** A replaced worker was still running, and may have held a lock or a port of the new one. */
   readonly hasOldWorkers?: boolean
+  /** The app has served clients on this machine, and no others. */
+  readonly isLocalOnly?: boolean
   readonly answers?: PeerAnswers | undefined
 }
 

@@ -38,7 +38,7 @@ export async function followContact(
     ageMs: ports.clock.wallMs() - startedMs + (executor.handoverMs ?? 0) + marginMs,
     hasMirror: options.hasMirror === true,
     isMember: executor.state.group !== null,
-    isServing: sample !== undefined && userOutcomes(sample).good > 0
+    isServing: sample !== undefined && userOutcomes(sample).good > 0 && window.isLocalOnly !== true
   }
   const isRunning = executor.state.pointer?.release === release
   if (!isRunning && before.signal === null) return attempt

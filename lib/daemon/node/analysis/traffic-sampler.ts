@@ -111,9 +111,11 @@ export class TrafficSampler {
     const samples = new Map<string, Sample>()
     const usage = new Map<string, Usage>()
     const activities = new Map<string, Activities>()
+    let isLocalOnly = false
     for (const app of apps) {
       const { release } = app
       const before = this.#apps.find(({ series }) => series === app.series) ?? null
+      if (app.isRouted) isLocalOnly = hasServedOnlyLocally(before, app)
       const sample = sampleBetween(before, app, durationMs)
       if (before === null && !this.#adoptsCounters(release, sample)) continue
       samples.set(release, addSamples(samples.get(release) ?? emptySample, sample))
@@ -129,6 +131,7 @@ export class TrafficSampler {
       usage,
       activities,
       hasOldWorkers,
+      isLocalOnly,
       isSplit: split !== null
     }
     if (this.isRecording)
@@ -200,4 +203,9 @@ export class TrafficSampler {
     this.#store.canary = { ...canary, history: canary.history.filter((block) => block !== first) }
     return true
   }
+}
+
+function hasServedOnlyLocally(before: AppMeasurement | null, after: AppMeasurement): boolean {
+  const local = (after.http?.local ?? 0) - (before?.http?.local ?? 0)
+  return local > 0 && local >= (after.outcomes?.successes ?? 0) - (before?.outcomes?.successes ?? 0)
 }

@@ -40,6 +40,8 @@ export class ClientConnection implements MessageHandler, Peer {
   endedMs: number | null = null
   listener: ClientListener | null = null
   isClosed = false
+  /** Whether its first request came from a client on this machine; null before that. */
+  isLocal: boolean | null = null
   readonly #onRequest: (request: Request) => void
   #parser: MessageParser
   #heads = 0

@@ -1,4 +1,4 @@
-import { hasResponseBody, keepsConnection, type Head } from '../http/head.ts'
+import { hasResponseBody, isLocalRequest, keepsConnection, type Head } from '../http/head.ts'
 import { MeasuredRequest } from '../measure/measured-request.ts'
 import { MeasuredStream } from '../measure/measured-stream.ts'
 import type { Chunk } from '../socket-io.ts'
@@ -264,6 +264,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     const { method, url } = this.#request.head
     const nowMs = batchTimeMs()
     this.#measured ??= new MeasuredRequest(this.#options.backend.meter, method, url, nowMs)
+    this.#measured.isLocal = this.#client.isLocal ??= isLocalRequest(this.#request.head)
     this.#measured.sent(nowMs, isComplete)
   }
 

@@ -1,13 +1,5 @@
-/** The headers in which proxies describe the original request, and who may set them. */
+/** Who may set the headers in which proxies describe the original request. */
 import { BlockList, isIP } from 'node:net'
-
-/** CGI and WSGI servers read other separators as hyphens, so those spellings match too. */
-export const forwardingNames =
-  'forwarded|x-forwarded(?:-[^:]*)?|x-real-ip|(?:x-)?client-ip|x-(?:url-)?scheme|front-end-https'.replaceAll(
-    '-',
-    '[-_.]'
-  )
-const forwardingName = new RegExp(`^(?:${forwardingNames})$`, 'i')
 
 const privateRanges = [
   '127.0.0.0/8',
@@ -18,10 +10,6 @@ const privateRanges = [
   '::1',
   'fc00::/7'
 ]
-
-export function isForwardingHeader(name: string): boolean {
-  return forwardingName.test(name)
-}
 
 /** The peers whose forwarding headers reach the app. */
 export class TrustedProxies {

@@ -1,9 +1,8 @@
 /** Rewrites message heads. Headers keep their order and spelling. */
 import { isIPv6, type Socket } from 'node:net'
-import type { Head } from '../http/head.ts'
+import { forwardingNames, isForwardingHeader, type Head } from '../http/head.ts'
 import { SimpleMessage } from '../http/simple-message.ts'
 import { plainAddress } from '../proxy-protocol.ts'
-import { forwardingNames, isForwardingHeader } from './forwarding.ts'
 
 export const clientIdleMs = 75_000
 

@@ -35,3 +35,29 @@ export function keepsConnection(method: string, head: Head): boolean {
     (name, i) => i % 2 === 0 && /^connection$/i.test(name) && /close/i.test(headers[i + 1] ?? '')
   )
 }
+
+/**
+ * The headers in which proxies describe the original request. CGI and WSGI servers read other separators
+ * as hyphens, so those spellings match too.
+ */
+export const forwardingNames =
+  'forwarded|x-forwarded(?:-[^:]*)?|x-real-ip|(?:x-)?client-ip|x-(?:url-)?scheme|front-end-https'.replaceAll(
+    '-',
+    '[-_.]'
+  )
+const forwardingName = new RegExp(`^(?:${forwardingNames})$`, 'i')
+
+export function isForwardingHeader(name: string): boolean {
+  return forwardingName.test(name)
+}
+
+const loopbackHost = /^(?:localhost|127(?:\.\d+){3}|\[::1\])(?::\d+)?$/i
+
+/**
+ * Whether a request comes from a client on this machine. The address cannot tell, since a local proxy
+ * has the same. A proxy passes the public host on, adds a forwarding header, or speaks HTTP/1.0.
+ */
+export function isLocalRequest(head: Head): boolean {
+  if (!head.isHttp11 || !loopbackHost.test(headerOf(head, 'host') ?? '')) return false
+  return !head.headers.some((name, index) => index % 2 === 0 && isForwardingHeader(name))
+}

@@ -1,4 +1,10 @@
-import { hasResponseBody, headerOf, keepsConnection, type Head } from '../http/head.ts'
+import {
+  hasResponseBody,
+  headerOf,
+  isLocalRequest,
+  keepsConnection,
+  type Head
+} from '../http/head.ts'
 import { maxHeadBytes, MessageParser } from '../http/message-parser.ts'
 import { SimpleMessage } from '../http/simple-message.ts'
 import { bytesOf, type Chunk } from '../socket-io.ts'
@@ -35,6 +41,8 @@ export class Http1Observer implements ProtocolObserver {
   #isStopped = false
   #isFinished = false
   #isTunnel = false
+  /** Whether the first request came from a client on this machine. */
+  #isLocal: boolean | null = null
 
   /** Throws unless `llhttp()` is available. */
   constructor(meter: RequestMeter) {
@@ -130,12 +138,14 @@ export class Http1Observer implements ProtocolObserver {
     this.#requests.close()
   }
 
-  #onRequest({ method, url, keepAlive }: Head): boolean {
+  #onRequest(head: Head): boolean {
+    const { method, url, keepAlive } = head
     this.isRecognised = true
     this.#isInHead = false
     if (this.#pending.length >= pipelineMax) this.#ignoreClient()
     else {
       const measured = new MeasuredRequest(this.#meter, method, url, this.#nowMs)
+      measured.isLocal = this.#isLocal ??= isLocalRequest(head)
       this.#incoming = { measured, keepAlive, isComplete: false }
       this.#pending.push(this.#incoming)
     }

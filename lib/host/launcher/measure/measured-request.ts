@@ -15,6 +15,8 @@ export class MeasuredRequest {
   status = 0
   /** An event stream or a tunnel: it is not expected to end by itself. */
   isLongLived = false
+  /** It comes from a client on this machine. */
+  isLocal = false
   readonly method: string
   readonly #meter: RequestMeter
   readonly #outcome: PendingOutcome
@@ -50,6 +52,7 @@ export class MeasuredRequest {
     this.status = status
     counters.requests++
     if (isServerError(status)) counters.serverErrors++
+    if (this.isLocal && status < 400) counters.local++
     this.#outcome.bucket = this.#meter.addLatency(nowMs - this.#sentMs)
     this.#outcome.progressed(nowMs)
     this.#hasBody = this.method === 'HEAD'

@@ -69,6 +69,7 @@ export class RequestMeter<Sink extends OutcomeSink = OutcomeSink> {
     for (const key of ['requests', 'serverErrors', 'resets', 'aborted', 'latencySumMs'] as const) {
       counts[key] += more[key]
     }
+    counts.local += more.local ?? 0
     counts.latency = counts.latency.map((count, bucket) => count + (more.latency[bucket] ?? 0))
   }
 
@@ -88,5 +89,5 @@ function zeroStreams(): StreamTotals {
 
 function zeroCounts() {
   const latency = Array.from({ length: latencyBuckets }, () => 0)
-  return { requests: 0, serverErrors: 0, resets: 0, aborted: 0, latency, latencySumMs: 0 }
+  return { requests: 0, serverErrors: 0, resets: 0, aborted: 0, local: 0, latency, latencySumMs: 0 }
 }

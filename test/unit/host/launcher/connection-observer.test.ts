@@ -134,3 +134,14 @@ test('damaged conversations never throw or count more failures than requests', (
   })
   t.ok(runs.every(({ requests, serverErrors, resets }) => serverErrors + resets <= requests))
 })
+
+const isLocal = (lines: string, version = '1.1', status = 200): boolean =>
+  observe([`>GET / HTTP/${version}\r\n${lines}\r\n\r\n`, reply(status)]).counts.local === 1
+
+test('a client on this machine is told from a proxy on it', (t) => {
+  for (const host of ['localhost', '127.0.0.1:8080', '[::1]:80']) t.ok(isLocal(`Host: ${host}`))
+  t.absent(isLocal('Host: localhost.example'), 'a public host')
+  t.absent(isLocal('Host: 127.0.0.1:8080\r\nX-Forwarded-For: 192.0.2.1'), 'a forwarding header')
+  t.absent(isLocal('Host: 127.0.0.1:8080', '1.0'), 'the default of nginx')
+  t.absent(isLocal('Host: localhost', '1.1', 404), 'only successes count')
+})
