@@ -66,7 +66,9 @@ export function findCourse(facts: OutlookFacts): Course {
   if (obstacle !== undefined) {
     const names = nameListed(facts, obstacle.nodes)
     const some = obstacle.kind === 'unpassed' && obstacle.nodes.count > 1 ? 'one of ' : ''
-    return waitFor('unpassed', `${some}${names} to pass it, before more nodes install it`)
+    const isLacking = facts.nodes.some(({ release }) => release !== facts.release)
+    const next = isLacking ? ', before more nodes install it' : ''
+    return waitFor('unpassed', `${some}${names} to pass it${next}`)
   }
   if (view.next?.kind === 'tester') {
     const { command } = remedy('', { kind: 'widen-all', release: facts.release })

@@ -16,6 +16,15 @@ export type PartFault = {
   readonly listener?: string
 }
 
+/** The report that withdraws a pass comes only after the rollback, so `testing` is among them. */
+const suspendingSteps = ['failing', 'worse', 'waiting', 'testing']
+
+/** Whether a node lists a gross failure or a worse reading with a release. */
+export function suspendsPass({ turn, finding }: NodeFaults, release: string): boolean {
+  if (turn?.release !== release) return false
+  return finding?.state === 'worse' || suspendingSteps.includes(turn.step)
+}
+
 /** The fault of a node that cannot probe its app, because another instance answers instead. */
 export function probeFault(parts: readonly PartFault[] = []): PartFault | undefined {
   return parts.find(({ part }) => part === 'probe')

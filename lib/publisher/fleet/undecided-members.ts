@@ -1,5 +1,6 @@
 /** Finds the members that have seen a release fail, and have yet to decide whose fault that is. */
 import { MINUTE } from '../../core/base/units.ts'
+import { suspendsPass } from '../../core/records/node-faults.ts'
 import type { NodeRow } from './types.ts'
 
 /** A node begins to test the old version within this time, if it suspects the release at all. */
@@ -20,12 +21,7 @@ function isDeciding(node: NodeRow, release: string): boolean {
   if (kind === 'library' && state === 'held' && reason?.code === 'hold' && isTarget) return true
   // Its operator has ruled out a further attempt, so it would never decide.
   if (state === 'held' && node.release !== release) return false
-  if (faults.unexplained?.release === release) return true
-  if (
-    faults.turn?.release === release &&
-    ['failing', 'worse', 'waiting'].includes(faults.turn.step)
-  )
-    return true
+  if (faults.unexplained?.release === release || suspendsPass(faults, release)) return true
   if (faults.regression !== undefined && (rollout?.release ?? target) === release) return true
   if (state === 'rolling-back' && node.release === release) return true
   const { app } = faults

@@ -1,7 +1,7 @@
 /**
  * Holds a rollout while upgraded nodes report a gross rise in memory, CPU or error output, or that
  * other members of their group have failed. So does an unexpected destination in a shadow run,
- * and a member whose declared reading has become worse since its pass.
+ * and a member on which requests have begun to fail, or a declared reading has become worse, since its pass.
  */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
@@ -67,7 +67,7 @@ export function suspendedPassBlock(context: RolloutContext): CheckOutcome | null
   if (self.member || node.running === null || equal(node.running, facts.id)) return null
   const keys = includesId(facts.id, self.appliedNow) ? [] : suspenders(context)
   if (keys.length === 0 || keys.length <= Math.floor(pool.aggregate(facts.hex).n / 100)) return null
-  return result(false, 'a reading has become worse on members that run it')
+  return result(false, 'requests fail, or a reading has become worse, on members that run it')
 }
 
 /** The nodes that hold the rollout. One in a hundred is discounted, as failures are. */

@@ -299,7 +299,7 @@ export interface NetworkFacts {
   readonly nameOf?: (nodeKey: Bytes) => string | null
   /** Why a node blocks its rollout, if known. Used only for display. */
   readonly holdOf?: (nodeKey: Bytes) => string | null
-  /** The members whose status says that a reading is worse with this release. */
+  /** The members whose status says that requests fail, or that a reading is worse, with this release. */
   readonly suspendersOf?: (release: Bytes) => readonly Bytes[]
   /** The version of Upswell that a node reports: empty if it reports none, null if it is unknown. */
   readonly versionOf?: (nodeKey: Bytes) => string | null

@@ -7,6 +7,7 @@ import {
   type StatusOffer,
   type StatusRecord
 } from '../../../core/records/frames/status.ts'
+import { suspendsPass } from '../../../core/records/node-faults.ts'
 import {
   analysisCodes,
   decodeStatusReport,
@@ -20,8 +21,11 @@ import { orNull } from '../../../core/base/errors.ts'
 const retentionMs = 7 * DAY
 /** Older records are evicted before those of live nodes. */
 const staleMs = HOUR
-/** A member renews a suspension every minute, so an older one is that of a member that has left. */
-const suspensionMs = 15 * MINUTE
+/**
+ * A member renews a suspension every minute, so an older one is that of a member that has left. Peers do
+ * not pass the step `failing` on at once, and so neither its end.
+ */
+const suspensionMs = { failing: 2 * MINUTE, other: 15 * MINUTE }
 
 /** A node's latest report. */
 export interface KnownStatus {
@@ -179,15 +183,18 @@ export class StatusTable {
       : 'other members were unavailable for a while, and the trial continues'
   }
 
-  /** The members that have suspended their pass of a release, because a reading is worse. */
+  /** The members that have suspended their pass of a release, because requests fail or a reading is worse. */
   suspendersOf(release: Bytes): readonly Bytes[] {
     this.#suspending ??= [...this.#entries.values()].filter((entry) => {
       const report = entry.isMember ? reportOf(entry) : null
-      return report?.faults?.finding?.state === 'worse' && report.hasStopped !== true
+      return report?.faults?.turn !== undefined && report.hasStopped !== true
     })
     return this.#suspending
-      .filter((entry) => this.#ageOf(entry) < suspensionMs)
-      .filter((entry) => reportOf(entry)?.faults?.turn?.release === toZ32(release))
+      .filter((entry) => {
+        const { faults = {} } = reportOf(entry) ?? {}
+        const limitMs = suspensionMs[faults.turn?.step === 'failing' ? 'failing' : 'other']
+        return this.#ageOf(entry) < limitMs && suspendsPass(faults, toZ32(release))
+      })
       .map(({ record }) => record.key)
   }
 

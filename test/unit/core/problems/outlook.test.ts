@@ -146,10 +146,11 @@ test('a release that stays without passing is accepted only as an alternative, b
   t.is(first, 'ota-publish why a')
   t.alike(others, ['ota-publish abort two', 'ota-publish widen two --to 3'])
   t.alike(
-    say({ state: 'hold', nodes: [canary()], waits: [obstacle] }),
+    say({ state: 'hold', nodes: [canary(), makeRow('b')], waits: [obstacle] }),
     waits('a to pass it, before more nodes install it'),
     'a check that is only pending'
   )
+  t.alike(say({ state: 'hold', nodes: [canary()], waits: [obstacle] }), waits('a to pass it'))
 })
 
 test('a release that has cut its canary off twice needs a person, who is advised to abort it', (t) => {

@@ -55,6 +55,18 @@ test("only a member's recent status suspends a pass, and only of the release tha
   t.alike(table.suspendersOf(release), [])
 })
 
+test('a gross failure suspends a pass, until the node has tested the old version or its status is outdated', (t) => {
+  const release = new Uint8Array(32).fill(2)
+  const suspends = (step: string, ageMs: number): boolean => {
+    const table = new StatusTable(new DrivenClock(), alloc(32), () => true)
+    const faults = { turn: { release: toZ32(release), step, forMs: 0 } }
+    table.add({ ...makeRecord('member', 1, alloc(32), { faults }), ageMs })
+    return table.suspendersOf(release).length > 0
+  }
+  t.ok(suspends('failing', 0) && suspends('waiting', HOUR / 12))
+  t.absent(suspends('failing', HOUR / 12) || suspends('works', 0) || suspends('passed', 0))
+})
+
 test('the newest valid record of a node is kept for a week', async (t) => {
   const clock = new DrivenClock()
   const table = new StatusTable(clock, alloc(32), () => true)
