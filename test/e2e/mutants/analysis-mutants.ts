@@ -145,6 +145,11 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
     edits: [['core/rollout/analysis/gross-response.js', "row.action === 'wait'", 'false']],
     search: 'gross'
   },
+  'gross-keeps-pass': {
+    description: 'a rollout completes while a member lists a gross failure',
+    edits: [['core/records/node-faults.js', 'suspendingSteps.includes(turn.step)', 'false']],
+    search: 'gross'
+  },
   'second-attempt-short': {
     description: 'a second attempt passes before the age at which the first failed',
     edits: [[measuring, '|| leftToOutlastMs(analysis) > 0', '']],

@@ -77,8 +77,12 @@ function drawLookalike(
   if (kind === 'cold start') {
     // With a baseline, the statistical test has always failed a busy route that starts so badly.
     const isBusy = pages[0]!.fromMs === -Infinity
-    const breaks = Object.fromEntries(outage.paths.map((path) => [path, isBusy ? 0.7 : 1]))
-    const toMs = timeMs(20 * SECOND, (isBusy || outage.paths.length === 1 ? 280 : 85) * SECOND)
+    const share = isBusy ? 0.7 : oneOf([0.95, 1])
+    const breaks = Object.fromEntries(outage.paths.map((path) => [path, share]))
+    // A longer start in which no request succeeds looks like a release that must be halted by then.
+    const isTotal = share === 1 && outage.paths.length > 1
+    const longestMs = (isTotal ? 130 : 280) * SECOND
+    const toMs = oneOf([timeMs(20 * SECOND, longestMs), ...(isBusy ? [] : [longestMs])])
     return { release: { ...release, breaks, breaksAt: { fromMs: 0, toMs } } }
   }
   if (kind === 'crawler') {
@@ -108,18 +112,6 @@ function failingTimesMs({ switches, nowMs }: ServingNode, drawn: Drawn): readonl
   )
 }
 
-const endsAt = (atMs: number, { toMs }: Incident): boolean => Math.abs(toMs - atMs) <= 10 * SECOND
-
-/** Nobody can tell an outage that ends with both rollbacks, and never returns, from a bad release. */
-function hasEndedWithRollbacks({ switches }: ServingNode, { traffic }: Drawn): boolean {
-  const rollbacks = switches.filter(({ to }) => to === traffic.inService).map(({ atMs }) => atMs)
-  return (
-    rollbacks.length === 2 &&
-    traffic.incidents.some((one) => endsAt(rollbacks[0]!, one)) &&
-    traffic.incidents.slice(-1).some((last) => endsAt(rollbacks[1]!, last))
-  )
-}
-
 /** Each is null where it does not apply. */
 const rules: Readonly<Record<string, (node: ServingNode, drawn: Drawn) => boolean | null>> = {
   'a gross failure must end within two minutes': (node, drawn) =>
@@ -127,6 +119,13 @@ const rules: Readonly<Record<string, (node: ServingNode, drawn: Drawn) => boolea
   'it must fail the release at the second attempt': (node, drawn) =>
     drawn.failingRate > 0
       ? node.result === 'failed' && failingTimesMs(node, drawn).length === 2
+      : null,
+  'a release that fails every request from its start must fail within 270 seconds': (
+    { nowMs },
+    { kind, onsetMs, traffic }
+  ) =>
+    kind === 'all pages' && onsetMs === 0 && traffic.release.breaks['/'] === 1
+      ? nowMs <= 270 * SECOND
       : null,
   'the second attempt must end soon after a late failure returns': (node, drawn) =>
     drawn.failingRate > 0 && drawn.onsetMs > 2 * MINUTE
@@ -136,7 +135,7 @@ const rules: Readonly<Record<string, (node: ServingNode, drawn: Drawn) => boolea
   'the second attempt must not pass before the failure is due': (node, drawn) =>
     drawn.failingRate > 0 ? node.passedAttempts.every((attempt) => attempt === 1) : null,
   'a good release must pass in the end': (node, drawn) =>
-    drawn.failingRate > 0 || hasEndedWithRollbacks(node, drawn) ? null : node.result === 'passed'
+    drawn.failingRate > 0 ? null : node.result === 'passed'
 }
 
 export const outageRuleNames = Object.keys(rules)

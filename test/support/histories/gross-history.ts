@@ -5,7 +5,9 @@
  */
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { SlotName } from '../../../lib/core/cutover/state.ts'
+import { suspendsPass } from '../../../lib/core/records/node-faults.ts'
 import type { StatusReport } from '../../../lib/core/records/status-report.ts'
+import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { Draws } from '../core/client-traffic.ts'
 import { App } from './app.ts'
 import type { Process } from './network.ts'
@@ -17,13 +19,15 @@ import { World } from './world.ts'
  * - `date`: it fails on all nodes from one moment.
  * - `lost tester`: the same, and the first node that rolls back loses its power.
  * - `outage`: both versions fail for some minutes.
+ * - `flapping`: they do so six times, for 70 seconds each.
+ * - `date after outage`: the release fails on all nodes a few minutes after an outage.
  * - `stale pool`: every process that runs at one moment fails from then on.
  */
 const causes = ['age', 'date', 'outage', 'age', 'stale pool', 'lost tester'] as const
 
 export interface GrossHistory {
   readonly seed: number
-  readonly cause: (typeof causes)[number]
+  readonly cause: (typeof causes)[number] | 'flapping' | 'date after outage'
   readonly servers: number
   readonly rollout: 'default' | 'staged' | 'open'
   /** The app has had no request before the release. */
@@ -37,7 +41,11 @@ export interface GrossHistory {
 
 export function drawGrossHistory(seed: number): GrossHistory {
   const { oneOf, chance, timeMs } = new Draws(seed)
-  const cause = causes[seed % causes.length]!
+  const drawn = causes[seed % causes.length]!
+  const round = Math.floor(seed / causes.length)
+  const variants = { outage: 'flapping', date: 'date after outage' } as const
+  const cause =
+    round % 2 === 1 && (drawn === 'outage' || drawn === 'date') ? variants[drawn] : drawn
   const servers = cause === 'lost tester' ? 3 : oneOf([1, 2, 3, 3, 5])
   const isAtOnce = cause === 'age' && chance(0.3)
   return {
@@ -53,6 +61,9 @@ export function drawGrossHistory(seed: number): GrossHistory {
   }
 }
 
+/** The time between an outage and the failure of the release. */
+const calmMs = 4 * MINUTE
+
 class FailingApp extends App {
   readonly #world: GrossWorld
   readonly #startedMs = new Map<string, number>()
@@ -64,12 +75,6 @@ class FailingApp extends App {
 
   override failsRequests(release: string): boolean {
     return this.#world.fails(release, this.#startedMs.get(release) ?? Infinity)
-  }
-
-  /** In a staged rollout, the watch of the first nodes can end before the failure begins. */
-  isPastWatch(release: string): boolean {
-    const { fromMs, history } = this.#world
-    return history.cause !== 'age' && fromMs > this.#startedMs.get(release)! + HOUR
   }
 
   protected override onStarted(slot: SlotName): void {
@@ -87,7 +92,12 @@ class GrossWorld extends World {
   firstSwitchMs = Infinity
   haltedMs = Infinity
   hasCompleted = false
+  /** The longest that a member had failed requests when the rollout completed. */
+  failedAtCompletionMs = 0
+  /** For how long each node has failed them. */
+  readonly failingMs = new Map<Server, number>()
   readonly rolledBack = new Set<Server>()
+  readonly #watchedUntilMs = new Map<Server, number>()
   readonly #statuses = new Map<Server, { atMs: number; report: StatusReport }>()
 
   constructor(history: GrossHistory) {
@@ -96,6 +106,13 @@ class GrossWorld extends World {
     super({ seed, servers, hasSeeder: false, traffic: isQuiet ? 0 : traffic, ...kind, steps: [] })
     this.history = history
     this.failingShare = history.share
+  }
+
+  /** In a staged rollout, the watch of the first nodes can end before the failure begins. */
+  isPastWatch(server: Server): boolean {
+    const { cause, outageMs } = this.history
+    const fromMs = this.fromMs + (cause === 'date after outage' ? outageMs + calmMs : 0)
+    return cause !== 'age' && fromMs > (this.#watchedUntilMs.get(server) ?? Infinity)
   }
 
   isNew(release: string | null): boolean {
@@ -107,7 +124,11 @@ class GrossWorld extends World {
     const { nowMs } = this.network
     if (cause === 'age') return this.isNew(release) && nowMs >= startedMs + afterMs
     if (nowMs < this.fromMs) return false
-    if (cause === 'outage') return nowMs < this.fromMs + outageMs
+    const sinceMs = nowMs - this.fromMs
+    if (cause === 'outage') return sinceMs < outageMs
+    if (cause === 'flapping') return sinceMs < 6 * outageMs && sinceMs % outageMs < 70 * SECOND
+    if (cause === 'date after outage')
+      return sinceMs < outageMs || (sinceMs > outageMs + calmMs && this.isNew(release))
     return cause === 'stale pool' ? startedMs < this.fromMs : this.isNew(release)
   }
 
@@ -123,7 +144,11 @@ class GrossWorld extends World {
         report
       }))
     Object.assign(process.status, { refresh: () => this.#publishStatus(server) })
-    Object.assign(process.status.table, { list })
+    const suspendersOf = (release: Uint8Array) =>
+      list()
+        .filter(({ report }) => suspendsPass(report.faults ?? {}, toZ32(release)))
+        .map(({ key }) => key)
+    Object.assign(process.status.table, { list, suspendersOf })
     return await super.equip(server, process)
   }
 
@@ -136,7 +161,11 @@ class GrossWorld extends World {
     if (event === 'edge' && facts['state'] === 'back') this.rolledBack.add(server)
     if (event === 'edge' && facts['state'] === 'cutover')
       this.firstSwitchMs = Math.min(this.firstSwitchMs, nowMs)
+    if (event === 'analysis' && ['passed', 'not-measured'].includes(String(facts['state'])))
+      this.#watchedUntilMs.set(server, this.#watchedUntilMs.get(server) ?? nowMs + HOUR)
     if (event === 'halted') this.haltedMs = Math.min(this.haltedMs, nowMs)
+    if (event === 'completed' && !this.hasCompleted)
+      this.failedAtCompletionMs = Math.max(0, ...this.failingMs.values())
     this.hasCompleted ||= event === 'completed'
   }
 
@@ -165,7 +194,6 @@ export async function playGross(
   await network.run(4 * MINUTE)
   await team.release({ tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND })
   const stretches = new Map(world.online.map((server) => [server, [] as number[]]))
-  const wasFailing = new Map<Server, boolean>()
   const endMs = network.nowMs + limitMs
   while (network.nowMs < endMs && !isOver(world)) {
     for (const server of world.online) {
@@ -173,9 +201,12 @@ export async function playGross(
       app.count()
       const times = stretches.get(server)!
       const { runs } = server
-      const fails = runs !== null && app.failsRequests(runs) && !app.isPastWatch(runs)
-      if (fails) times.push((wasFailing.get(server) ? times.pop()! : 0) + stepMs)
-      wasFailing.set(server, fails)
+      const isEarlierOutage =
+        history.cause === 'date after outage' && network.nowMs < world.fromMs + history.outageMs
+      const isCounted = runs !== null && !isEarlierOutage && !world.isPastWatch(server)
+      const fails = isCounted && app.failsRequests(runs)
+      if (fails) times.push((world.failingMs.get(server) ? times.pop()! : 0) + stepMs)
+      world.failingMs.set(server, fails ? times.at(-1)! : 0)
     }
     await followHistory(world)
     await network.run(stepMs)
@@ -195,14 +226,19 @@ async function followHistory(world: GrossWorld): Promise<void> {
 }
 
 function isBad({ cause }: GrossHistory): boolean {
-  return cause !== 'outage' && cause !== 'stale pool'
+  return !['outage', 'flapping', 'stale pool'].includes(cause)
 }
 
 function isOver(world: GrossWorld): boolean {
   const { history, online, network, fromMs, haltedMs, hasCompleted } = world
   const upgraded = online.filter(({ runs }) => world.isNew(runs)).length
+  const flappingMs = history.cause === 'flapping' ? 6 * history.outageMs : 0
   if (!isBad(history))
-    return hasCompleted && upgraded === online.length && network.nowMs > fromMs + 15 * MINUTE
+    return (
+      hasCompleted &&
+      upgraded === online.length &&
+      network.nowMs > fromMs + Math.max(15 * MINUTE, flappingMs)
+    )
   // No verdict binds an open network.
   const hasFailed = history.rollout === 'open' && online.some(hasQuarantine)
   return (haltedMs < Infinity || hasFailed) && upgraded === 0
@@ -218,7 +254,10 @@ function findViolation(world: GrossWorld, stretches: Stretches): string | null {
   const isOpen = rollout === 'open'
   if (!isOver(world)) return 'the fleet did not settle'
   if (!isBad(history) && haltedMs < Infinity) return 'a good release was halted'
-  if (cause === 'outage')
+  // In the watch, a node reads its counters once a minute.
+  if (world.failedAtCompletionMs > 70 * SECOND && !isOpen)
+    return 'the rollout completed while a member listed the failure'
+  if (cause === 'outage' || cause === 'flapping')
     return rolledBack.size > 1 && !isOpen ? `an outage restarted ${rolledBack.size} nodes` : null
   const all = [...stretches.values()]
   const firstMs = all.flatMap((times) => times.slice(0, 1))

@@ -74,8 +74,10 @@ export interface GrossCheck {
   readonly streaks: ReadonlyMap<string, Streak>
   /** The requests since a streak became notable. */
   readonly sample: Sample
-  /** Until this age, failures are taken for a service that comes and goes. */
-  readonly unsteadyUntilMs: number
+  /** Whether a failure has ended by itself or was an outage, so that a service may come and go. */
+  readonly isUnsteady: boolean
+  /** The `elapsedMs` since which the old version has worked, while that is too short for a result. */
+  readonly worksSinceMs: number | null
   /** The paths without a route that the old version has failed in a test. */
   readonly oldBugs: readonly string[]
   /** Whether the node waits for its turn because of a gross failure. */

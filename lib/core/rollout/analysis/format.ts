@@ -202,7 +202,8 @@ const streak = json.struct({
 const gross = json.struct({
   streaks: map(streak),
   sample,
-  unsteadyUntilMs: json.number,
+  isUnsteady: json.boolean,
+  worksSinceMs: json.nullable(json.number),
   oldBugs: json.array(json.string),
   isWaiting: json.boolean,
   found: json.nullable(json.struct({ scope: json.string, onsetMs: json.number }))

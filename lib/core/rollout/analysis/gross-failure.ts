@@ -2,7 +2,6 @@
  * Finds a gross failure: most requests, or nearly all of one path, get a server error that the old
  * version did not give. That needs neither a baseline nor a statistical test, only some time.
  */
-import { MINUTE } from '../../base/units.ts'
 import { unmatchedRoute } from '../../records/measurement.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import {
@@ -47,8 +46,10 @@ const successesPerFailure = 3
 const lastingWindows = { first: 6, again: 3, atSameAge: 1 }
 /** So many usual gaps without a request are no chance. */
 const pauseGaps = 10
-/** As in the baseline, an incident comes and goes if its pauses are no longer than this. */
-const pauseMs = 10 * MINUTE
+/** In a test of the old version, so many windows can show that the rollback has helped. */
+export const recoveryWindows = { usual: 6, allRoutes: 3, everyRequest: 1 }
+/** Both tests of the old version, the switches and the halt take at most so many windows. */
+const windowsBesideAttempts = 6
 
 /** `retried` is the attempt before, after its test of the old version. */
 export function beginGrossCheck(retried: Analysis | null): GrossCheck {
@@ -57,7 +58,8 @@ export function beginGrossCheck(retried: Analysis | null): GrossCheck {
   return {
     streaks: new Map(),
     sample: emptySample,
-    unsteadyUntilMs: followsOutage ? pauseMs : 0,
+    isUnsteady: Boolean(retried?.gross?.isUnsteady || (followsOutage && retried.gross?.found)),
+    worksSinceMs: null,
     oldBugs: [...new Set([...(retried?.gross?.oldBugs ?? []), ...oldBugs])],
     isWaiting: false,
     found: null
@@ -94,13 +96,12 @@ export function followStreaks(
   }
   const isNotable = [...streaks.values()].some((one) => failuresOf(one) >= notable)
   const sample = isNotable ? addSamples(gross.sample, window.new) : emptySample
-  const next = { ...analysis, gross: { ...gross, streaks, sample } }
-  const isBack = ageMs < gross.unsteadyUntilMs && grossFailure(next) !== null
   const hasComeAndGone = [...gross.streaks].some(
     (one) =>
-      isFailing(one, minFailures) && !streaks.has(one[0]) && one[1].onsetMs > settings.minWarmUpMs
+      isFailing(one, notable) && !streaks.has(one[0]) && one[1].onsetMs > settings.minWarmUpMs
   )
-  return isBack || (hasComeAndGone && analysis.confirmations > 0) ? asUnsteady(next) : next
+  const isUnsteady = gross.isUnsteady || hasComeAndGone
+  return { ...analysis, gross: { ...gross, streaks, sample, isUnsteady } }
 }
 
 /** Whether its requests have stayed away, as between the bursts of a crawler. */
@@ -108,24 +109,6 @@ function hasPaused(streak: Streak, ageMs: number, settings: AnalysisSettings): b
   const gapMs = (streak.lastMs - streak.onsetMs) / failuresOf(streak)
   const limitMs = Math.max(1.5 * settings.windowMs, pauseGaps * gapMs)
   return ageMs - streak.lastMs >= Math.min(limitMs, settings.maxWarmUpMs)
-}
-
-/** Whether requests fail as they did in an outage just before, although this attempt began well. */
-export function isOutageBack(analysis: Analysis, settings: AnalysisSettings): boolean {
-  if (analysis.ageMs >= (analysis.gross?.unsteadyUntilMs ?? 0)) return false
-  return streaksOf(analysis).some(
-    ([, streak]) =>
-      failuresOf(streak) >= notable &&
-      streak.failed > share.most * streak.requests &&
-      streak.onsetMs > settings.windowMs / 2 &&
-      analysis.ageMs - streak.onsetMs < settings.maxWarmUpMs
-  )
-}
-
-/** After an outage, a failure gets the longest warm-up's time to end by itself. */
-export function asUnsteady(analysis: Analysis): Analysis {
-  const { gross, ageMs } = analysis
-  return { ...analysis, gross: gross && { ...gross, unsteadyUntilMs: ageMs + pauseMs } }
 }
 
 /** A long window cannot show when its failures came, so a short one always follows. */
@@ -234,25 +217,38 @@ function isFresh({ lastMs }: Streak, { ageMs }: Analysis, settings: AnalysisSett
 
 /** Whether a gross failure has lasted long enough to test the old version. */
 export function isGrossFailureDue(analysis: Analysis, settings: AnalysisSettings): boolean {
-  const { ageMs, attempt, state, warmedUpMs } = analysis
-  const { minWarmUpMs, maxWarmUpMs, windowMs } = settings
-  return grossFailures(analysis).some(([scope, { failed, requests, onsetMs, lastMs }]) => {
-    // Only a second attempt can fail a release, so it gives a bad start the longest warm-up.
-    const isTotal = !isPath(scope) && failed > share.nearlyAll * requests
-    const isWarmingUp =
-      state === 'measuring' && warmedUpMs === null && !isSameAge(analysis, onsetMs, settings)
-    const mayBeCold = attempt > 1 && !isTotal && (onsetMs <= minWarmUpMs || isWarmingUp)
+  const { ageMs } = analysis
+  const { windowMs } = settings
+  return grossFailures(analysis).some(([scope, streak]) => {
+    const { onsetMs, lastMs } = streak
     // Timers are not exact, so the limits lie between two windows.
-    if (lastMs < (mayBeCold ? maxWarmUpMs : minWarmUpMs) + windowMs / 2) return false
+    if (lastMs < warmUpMs(analysis, streak, settings) + windowMs / 2) return false
     // Requests for other paths than the routes may be a crawler's burst, which has ended.
     const untilMs = scope === allRoutes ? ageMs : lastMs
     return untilMs - onsetMs + windowMs / 10 >= lastingMs(analysis, onsetMs, settings)
   })
 }
 
+/** Only a second attempt can fail a release, so it gives a bad start the longest warm-up. */
+function warmUpMs(analysis: Analysis, streak: Streak, settings: AnalysisSettings): number {
+  const { confirmations, repeats, state, warmedUpMs } = analysis
+  const { minWarmUpMs, maxWarmUpMs, windowMs } = settings
+  const isWarmingUp =
+    state === 'measuring' && warmedUpMs === null && !isSameAge(analysis, streak.onsetMs, settings)
+  if (confirmations === 0 || (streak.onsetMs > minWarmUpMs && !isWarmingUp)) return minWarmUpMs
+  if (repeats === null || hasServed(analysis) || streak.failed < streak.requests) return maxWarmUpMs
+  if ((repeats.onsetMs ?? 0) > minWarmUpMs) return minWarmUpMs
+  // If no request succeeds, the halt is due within that time, unless the requests are too few for that.
+  const leftMs = maxWarmUpMs - windowsBesideAttempts * windowMs - repeats.ageMs
+  return leftMs + windowMs < repeats.ageMs ? maxWarmUpMs : leftMs - windowMs
+}
+
+function hasServed({ canary }: Analysis): boolean {
+  return userOutcomes(canary).good > 0
+}
+
 function lastingMs(analysis: Analysis, onsetMs: number, settings: AnalysisSettings): number {
-  const { gross, ageMs, state, confirmations } = analysis
-  if (ageMs < (gross?.unsteadyUntilMs ?? 0)) return settings.maxWarmUpMs
+  const { state, confirmations } = analysis
   const isAgain = state === 'measuring' && confirmations > 0
   const kind = isSameAge(analysis, onsetMs, settings) ? 'atSameAge' : 'again'
   return lastingWindows[isAgain ? kind : 'first'] * settings.windowMs
@@ -270,22 +266,26 @@ function isSameAge(
   return Math.abs(onsetMs - earlierMs) <= Math.max(3 * windowMs, earlierMs / 10)
 }
 
-/** Whether all routes have failed, for the first time or as they did then, so that a short test can show a recovery. */
-export function allowsQuickTest(analysis: Analysis, settings: AnalysisSettings): boolean {
-  const found = analysis.gross?.found
-  if (found?.scope !== allRoutes) return false
-  return analysis.confirmations === 0 || isSameAge(analysis, found.onsetMs, settings)
+/** The fewest windows that can show a recovery of the old version. A clear failure needs few. */
+export function leastTestWindows(analysis: Analysis, settings: AnalysisSettings): number {
+  const { gross } = analysis
+  if (!gross?.found || hasReturnedAtAnotherAge(analysis, settings)) return recoveryWindows.usual
+  const { scope, onsetMs } = gross.found
+  if (onsetMs <= settings.minWarmUpMs && !hasServed(analysis)) return recoveryWindows.everyRequest
+  return recoveryWindows[scope === allRoutes ? 'allRoutes' : 'usual']
 }
 
-/**
- * Whether a gross failure that has returned may be that of a service which comes and goes: an attempt has
- * already met an outage, or the failure began neither at the same age nor with the first requests.
- */
+function hasReturnedAtAnotherAge(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { confirmations, gross } = analysis
+  if (confirmations === 0 || !gross?.found) return false
+  return !isSameAge(analysis, gross.found.onsetMs, settings)
+}
+
+/** Whether failed requests may be those of a service that comes and goes. */
 export function mayComeAndGo(analysis: Analysis, settings: AnalysisSettings): boolean {
-  const { confirmations, attempt, gross, repeats } = analysis
-  if (confirmations === 0 || !gross?.found || (repeats?.onsetMs ?? null) === null) return false
-  const { onsetMs } = gross.found
-  return attempt > 2 || (onsetMs > settings.windowMs && !isSameAge(analysis, onsetMs, settings))
+  const { gross, signal, repeats } = analysis
+  if (gross?.isUnsteady) return gross.found !== null || signal === 'errors'
+  return (repeats?.onsetMs ?? null) !== null && hasReturnedAtAnotherAge(analysis, settings)
 }
 
 /**

@@ -4,11 +4,10 @@ import { hasPassed, type Analysis } from './analysis.ts'
 import { withFirstAnswer } from './attribution.ts'
 import { goesBack, type AnalysisContext } from './finding.ts'
 import {
-  asUnsteady,
   grossFailure,
+  hasFreshFailures,
   isFailingGrossly,
   isGrossFailureDue,
-  isOutageBack,
   withGrossFinding
 } from './gross-failure.ts'
 import { withOldVersion } from './question.ts'
@@ -16,7 +15,7 @@ import { awaitTest, noMembers } from './turns.ts'
 
 /**
  * `before` has the streaks of a window, and `judged` also what the other checks make of that window. While
- * the node waits for another member, or for an outage to end again, they do not get it.
+ * the node waits for another member, they do not get it.
  */
 export function answerGrossFailure(
   before: Analysis,
@@ -24,16 +23,23 @@ export function answerGrossFailure(
   window: { readonly durationMs: number; readonly context: AnalysisContext },
   settings: AnalysisSettings
 ): Analysis {
-  if (!before.gross?.isWaiting && isOutageBack(before, settings)) return before
   const streak = grossFailure(before)
+  // Short outages add up to a regression on all members at once, which must take turns then too.
+  const mayBecomeGross =
+    isFailingGrossly(before, settings) ||
+    (hasFreshFailures(before, settings) && window.durationMs > 2 * settings.windowMs)
+  if (streak === null && judged.state === 'regressed' && before.gross?.isUnsteady && mayBecomeGross)
+    return before
   if (streak === null || !(judged.state === 'regressed' || isGrossFailureDue(before, settings))) {
     if (!before.gross?.isWaiting) return withEndOfWatch(judged, settings)
-    return isFailingGrossly(before, settings) ? before : asUnsteady(waitingIf(false, before))
+    return isFailingGrossly(before, settings) ? before : waitingIf(false, before)
   }
   const found = waitingIf(false, withGrossFinding(before, judged))
   const context = withOldVersion(window.context, found, settings)
   if (goesBack(found, context)) {
-    const symptom = { lastedMs: before.ageMs - streak.onsetMs, durationMs: window.durationMs }
+    // An outage that comes and goes is older than its present failure.
+    const lastedMs = before.ageMs - (before.gross?.isUnsteady ? 0 : streak.onsetMs)
+    const symptom = { lastedMs, durationMs: window.durationMs }
     const { row, waiting } = awaitTest(before, symptom, context.members?.() ?? noMembers)
     if (row.action === 'wait') return waitingIf(true, waiting)
   }

@@ -4,16 +4,13 @@ import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis, AnalysisWindow } from './analysis.ts'
 import { attribute, attributeWithoutRollback, type Recovery } from './attribution.ts'
 import type { AnalysisContext } from './finding.ts'
-import { allowsQuickTest, mayComeAndGo } from './gross-failure.ts'
+import { leastTestWindows, mayComeAndGo, recoveryWindows } from './gross-failure.ts'
 import { addSamples, emptySample, type Sample } from './sample.ts'
 import { isClearlyBeyond, type Observation } from './sequential-test.ts'
 import { minBadRequests } from './signal.ts'
 import { regressedSignal, signalsOf } from './split.ts'
 import { isAbove, type Tally } from './usual.ts'
 
-const recoveryWindows = 6
-/** If all routes have failed, so many windows can show that the rollback has helped. */
-const quickRecoveryWindows = 3
 const failedRequestSignals = new Set(['errors', 'unanswered requests'])
 
 export function observeOldVersion(
@@ -88,13 +85,17 @@ function checkRecovery(
   if (signal === null || signal.observe(sample).total === 0) return [analysis, null]
   const recent = addSamples(analysis.recent, sample)
   const windows = analysis.windows + 1
-  const pending = [{ ...analysis, recent, windows }, null] as const
-  const isTest = analysis.state === 'verifying'
-  const isQuick = isTest && allowsQuickTest(analysis, settings)
-  if (windows < recoveryWindows && !(isQuick && windows === quickRecoveryWindows)) return pending
-  const checked = { ...analysis, recent: emptySample, windows: 0 }
   const regression = signal.observe(analysis.canary)
+  const last = signal.observe(sample)
+  const isBack = last.bad >= minBadRequests && !hasRecovered(last, regression, null)
+  const counted = { ...analysis, recent, windows }
+  const pending = [isBack ? workingSince(null, counted) : counted, null] as const
   const now = signal.observe(recent)
+  const isTest = analysis.state === 'verifying'
+  const isQuick =
+    isTest && now.total >= minBadRequests && windows >= leastTestWindows(analysis, settings)
+  if (windows < recoveryWindows.usual && !isQuick) return pending
+  const checked = { ...analysis, recent: emptySample, windows: 0 }
   const share = badShare(now)
   // An unproven version has recovered once it is as it was, which may be beyond the limit.
   const { replaced, state } = analysis
@@ -104,17 +105,23 @@ function checkRecovery(
   if (hasRecovered(now, regression, old)) {
     if (isTest && failsOtherRequests(analysis, recent, settings))
       return [{ ...checked, lastingSignal: null }, 'fails-otherwise']
-    // Users are safe meanwhile, so the test that blames the release can outlast a pause of the outage.
-    const isEarly = isTest && analysis.elapsedMs < settings.maxWarmUpMs
-    return [checked, isEarly && mayComeAndGo(analysis, settings) ? null : 'recovered']
+    if (state === 'regressed' || !mayComeAndGo(analysis, settings)) return [checked, 'recovered']
+    // Users are safe meanwhile, so the check can outlast a pause of the outage.
+    const sinceMs = analysis.gross?.worksSinceMs ?? analysis.elapsedMs - windows * settings.windowMs
+    const isSteady = analysis.elapsedMs - sinceMs >= settings.maxWarmUpMs - settings.windowMs / 2
+    return isSteady ? [checked, 'recovered'] : [workingSince(sinceMs, checked), null]
   }
-  if (windows < recoveryWindows) return pending
+  if (windows < recoveryWindows.usual) return pending
   const isCold =
     signal.duringWarmUp === 'nothing'
       ? analysis.elapsedMs < settings.maxWarmUpMs
       : analysis.elapsedMs < settings.minWarmUpMs && share < badShare(regression) / 2
   // A later recovery may be the end of an outage, and not the effect of the rollback.
-  return [{ ...checked, lastingSignal: null }, isCold ? null : 'affected']
+  return [{ ...workingSince(null, checked), lastingSignal: null }, isCold ? null : 'affected']
+}
+
+function workingSince(worksSinceMs: number | null, analysis: Analysis): Analysis {
+  return { ...analysis, gross: analysis.gross && { ...analysis.gross, worksSinceMs } }
 }
 
 /** `old` is what an unproven version was like before the switch. */

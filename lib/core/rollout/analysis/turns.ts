@@ -93,6 +93,8 @@ function stepInTest(
   // While both versions fail, the node may try them in turn.
   if (state === 'measuring' && attempt === 1) return isFailing ? 'failing' : null
   if (state === 'measuring') return isFailing || ageMs < 2 * settings.windowMs ? 'outage' : null
+  // Members that still fail need not wait for the end of a long test.
+  if (state !== 'retrying' && (analysis.gross?.worksSinceMs ?? null) !== null) return 'works'
   return attempt > 1 || state === 'outage' || state === 'retrying' ? 'outage' : 'testing'
 }
 

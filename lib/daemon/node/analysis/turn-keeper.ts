@@ -30,7 +30,8 @@ export class TurnKeeper {
   readonly #deps: TurnKeeperDeps
   /** The attempt after which the node may try the release again. */
   #dueAfter = ''
-  #current: { key: string; release: string; step: Step; sinceMs: number } | null = null
+  #current: { key: string; release: string; step: Step; state: string; sinceMs: number } | null =
+    null
   #published = ''
   #cancelTimer = noop
 
@@ -48,7 +49,7 @@ export class TurnKeeper {
 
   /** Whether the node stays on the old version, because another member makes the second attempt. */
   get awaitsOtherAttempt(): boolean {
-    return this.#current?.step === 'works'
+    return this.#current?.step === 'works' && this.#current.state === 'retrying'
   }
 
   membersFor(release: string): Members {
@@ -108,10 +109,11 @@ export class TurnKeeper {
     const step =
       attempt && settings && stepOf(attempt.analysis, settings, this.#dueAfter === nameOf(attempt))
     if (attempt === null || step === null) return void (this.#current = null)
-    const key = [nameOf(attempt), step, attempt.analysis.state].join()
+    const { state } = attempt.analysis
+    const key = [nameOf(attempt), step, state].join()
     if (key === this.#current?.key) return
     const sinceMs = this.#deps.ports.clock.steadyMs()
-    this.#current = { key, release: attempt.release, step, sinceMs }
+    this.#current = { key, release: attempt.release, step, state, sinceMs }
   }
 }
 

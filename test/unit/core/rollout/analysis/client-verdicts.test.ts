@@ -21,7 +21,7 @@ test('clients would judge each release as the analysis does', { timeout: 900_000
 })
 
 test('clients meet a gross failure briefly, and at most twice', { timeout: 900_000 }, (t) => {
-  const judged = firstSeeds(90, seeds).map((seed) => playOutages(seed))
+  const judged = firstSeeds(130, seeds).map((seed) => playOutages(seed))
   t.alike(
     judged.flatMap(({ violation, node }) =>
       violation === null ? [] : [violation, ...node.trace].join('\n')
