@@ -63,6 +63,7 @@ export interface NodeDeps {
     | 'hasWhole'
     | 'plainBlocks'
     | 'rebuild'
+    | 'waitForDemand'
     | 'drop'
     | 'openFeeds'
     | 'onBlock'

@@ -32,7 +32,13 @@ const mismatchCodes = [
 export interface ReleaseFetcherDeps extends NodePorts {
   readonly store: Pick<
     ReleaseStore,
-    'fetchTree' | 'fetchCore' | 'plainBlocks' | 'rebuild' | 'drop' | 'waitForHolder'
+    | 'fetchTree'
+    | 'fetchCore'
+    | 'plainBlocks'
+    | 'rebuild'
+    | 'drop'
+    | 'waitForHolder'
+    | 'waitForDemand'
   >
   /** Null to always download prebuilt trees. */
   readonly builder: Pick<SourceBuilder, 'check' | 'build'> | null
@@ -90,7 +96,8 @@ function mayDownload(result: GuardResult): boolean {
 export class ReleaseFetcher {
   readonly #deps: ReleaseFetcherDeps
   readonly #stop = new AbortController()
-  readonly #seeding = new Set<string>()
+  /** The releases whose cores are yet to be rebuilt. Aborting gives one up. */
+  readonly #seeding = new Map<string, AbortController>()
   readonly #opened: Promise<void>
   #open: () => void = () => undefined
   #work: Promise<void>
@@ -128,29 +135,22 @@ export class ReleaseFetcher {
     this.#current = { cancel, done: ready.then(() => this.#fetchWhenOffered(op, release, signal)) }
   }
 
-  /** Rebuilds a release's tree core in the background, one release at a time. */
+  /** Rebuilds a release's tree core in the background, once a peer may need it. */
   seed(release: string): void {
-    const found = this.#deps.find(release)
-    if (found === null || this.#seeding.has(release) || this.#stop.signal.aborted) return
-    this.#seeding.add(release)
-    const { artifact } = found
-    this.#work = this.#work.then(async () => {
-      if (this.#stop.signal.aborted) return
-      try {
-        const { home } = this.#deps.deployer
-        const result = await this.#deps.store.rebuild(
-          artifact,
-          home.tree(release),
-          await home.manifestBytes(release)
-        )
-        this.#deps.log('seeding', { release, result })
-      } catch (error) {
-        if (!isOtaError(error)) throw error
-        this.#deps.log('seed-failed', { release, code: error.code, message: error.message })
-      } finally {
-        this.#seeding.delete(release)
-      }
-    })
+    const { store, find } = this.#deps
+    const artifact = find(release)?.artifact
+    if (artifact === undefined || this.#seeding.get(release)?.signal.aborted === false) return
+    const cancel = new AbortController()
+    const signal = AbortSignal.any([this.#stop.signal, cancel.signal])
+    this.#seeding.set(release, cancel)
+    const rebuild = async (): Promise<void> => {
+      if (!signal.aborted) await this.#rebuild(release, artifact)
+      if (this.#seeding.get(release) === cancel) this.#seeding.delete(release)
+    }
+    void this.#opened
+      .then(async () => (signal.aborted ? undefined : store.waitForDemand(artifact.tree, signal)))
+      .catch(inBackground)
+      .then(() => (this.#work = this.#work.then(rebuild)))
   }
 
   /** Frees the cores of `releases`, except those shared with `keep`. */
@@ -162,6 +162,7 @@ export class ReleaseFetcher {
         const source = found?.known.body.source?.core ?? null
         return [tree, patch, source].filter((ref) => ref !== null)
       })
+    for (const release of releases) this.#seeding.get(release)?.abort()
     const kept = coresOf(keep)
     for (const ref of coresOf(releases)) {
       if (kept.some(({ key }) => equal(key, ref.key))) continue
@@ -176,6 +177,18 @@ export class ReleaseFetcher {
     this.#stop.abort()
     this.#open()
     await this.#work
+  }
+
+  async #rebuild(release: string, artifact: Artifact): Promise<void> {
+    const { store, deployer, log } = this.#deps
+    try {
+      const manifest = await deployer.home.manifestBytes(release)
+      const result = await store.rebuild(artifact, deployer.home.tree(release), manifest)
+      log('seeding', { release, result })
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      log('seed-failed', { release, code: error.code, message: error.message })
+    }
   }
 
   /** Retries are hours apart in the end, so a source that appears meanwhile is used at once. */

@@ -1,3 +1,4 @@
+import { waitForAbort } from '../../core/base/sleep.ts'
 import { backUpStatements } from '../../core/authority/statement-backup.ts'
 import type { Log, Clock } from '../../core/base/ports.ts'
 import type { LoadedConfig } from '../../host/config/read-config.ts'
@@ -116,14 +117,6 @@ async function reasonToReload(
   const current = loaded && localApp(loaded.config, rest, loaded.origins)
   const isChanged = current !== null && JSON.stringify(current) !== JSON.stringify(local)
   return isChanged ? 'the app is tried again with its new settings' : null
-}
-
-/** Resolves when `signal` aborts. */
-export async function waitForAbort(signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return
-  await new Promise<void>((resolve) => {
-    signal.addEventListener('abort', () => resolve(), { once: true })
-  })
 }
 
 function repeat(clock: Clock, intervalMs: number, task: () => Promise<void>): Closable {

@@ -7,7 +7,7 @@ import type { ReleaseStore } from '../../net/feed/release-store.ts'
 import type { Artifact, CoreRef, Release } from '../../core/records/authority/release.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
-import { waitForAbort } from './run-daemon.ts'
+import { waitForAbort } from '../../core/base/sleep.ts'
 import { createMirrorReceiver } from '../assembly/mirror-receiver.ts'
 import {
   openDaemonContext,

@@ -37,6 +37,8 @@ export class FakeStore implements Store {
     })
   }
 
+  async waitForDemand(): Promise<void> {}
+
   async fetchCore(): Promise<void> {}
 
   plainBlocks(): AsyncGenerator<Bytes> {

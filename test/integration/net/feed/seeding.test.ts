@@ -1,12 +1,19 @@
 /** Upload limits, peer priority and seeding policy. */
-import test from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
+import test, { type TestContext } from 'brittle'
 import { packTree } from '../../../../lib/core/artifact/pack.ts'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'
 import { shouldSeedFully } from '../../../../lib/net/feed/seeding-policy.ts'
 import { artifactOf, disk, noise, writeTree } from '../../../support/core/artifact/trees.ts'
 import { baseOf, publish, release, spec } from '../../../support/net/feed/releases.ts'
-import { link, openStore, type Link } from '../../../support/net/feed/stores.ts'
+import {
+  link,
+  openStore,
+  type End,
+  type Link,
+  type TestStore
+} from '../../../support/net/feed/stores.ts'
 import { DrivenClock } from '../../../support/clocks.ts'
 import { until } from '../../../support/wait.ts'
 import { codeOf } from '../../../support/error-code.ts'
@@ -122,4 +129,81 @@ test('a stable quarter of the nodes seeds a large tree', (t) => {
   t.ok(tickets.every((ticket) => shouldSeedFully('full', ticket, small)))
   t.ok(shouldSeedFully('full', null, large), 'a publisher always seeds')
   t.absent(tickets.some((ticket) => shouldSeedFully('off', ticket, small)))
+})
+
+/** A seeder with a large core, which it keeps advertising, and nodes that have only its files. */
+async function besideSeeder(t: TestContext) {
+  const root = await t.tmp()
+  const folder = await writeTree(`${root}/from`, { app: noise(5 * MIB, 5) })
+  const pack = await packTree(disk, folder)
+  const artifact = artifactOf(pack)
+  const seeder = await openStore(t, `${root}/seeder`)
+  await seeder.store.buildTreeCore(pack)
+  seeder.store.holders(artifact.tree)
+  const openNode = async (name: string) => {
+    const node = await openStore(t, `${root}/${name}`)
+    return { ...node, wire: link(t, seeder, node) }
+  }
+  const waitOn = ({ store }: TestStore, signal = new AbortController().signal) => {
+    const state = { isDemanded: false }
+    void store.waitForDemand(artifact.tree, signal).then(() => (state.isDemanded = true))
+    return state
+  }
+  return { root, folder, artifact, openNode, waitOn }
+}
+
+/** Only peers that name their network ask for folders. */
+function inNetwork({ store }: TestStore): End {
+  const peer = { network: noise(32, 1), isBehind: false }
+  return { store: { replicate: (stream) => store.replicate(stream, peer) } }
+}
+
+test('a large core is rebuilt only once a peer may need it', async (t) => {
+  const { root, folder, artifact, openNode, waitOn } = await besideSeeder(t)
+  const [left, asked, counted, unused] = await Promise.all([
+    openNode('left'),
+    openNode('asked'),
+    openNode('counted'),
+    openNode('unused')
+  ])
+  link(t, unused, asked)
+  const stop = new AbortController()
+  const waits = [waitOn(left), waitOn(asked), waitOn(counted), waitOn(unused, stop.signal)]
+  const demanded = (): string => waits.map(({ isDemanded }) => Number(isDemanded)).join('')
+  await sleep(2 * SECOND)
+  t.is(demanded(), '0000', 'not beside a seeder, and not for a node that waits too')
+
+  await left.wire.cut()
+  await until(() => demanded() === '1000')
+  t.pass('when the seeder has left')
+
+  const late = await openStore(t, `${root}/late`)
+  link(t, asked, late)
+  const fetched = late.store.fetchTree(artifact, { into: `${root}/into` })
+  await until(() => demanded() === '1100')
+  t.is(await asked.store.rebuild(artifact, folder), 'rebuilt', 'for a peer that downloads it')
+  await fetched
+  await verifyTree(disk, `${root}/into`, artifact)
+
+  const publisher = await openStore(t, `${root}/publisher`)
+  await publisher.store.buildTreeCore(await packTree(disk, folder))
+  link(t, inNetwork(publisher), inNetwork(counted))
+  publisher.store.seeders(artifact)
+  await until(() => demanded() === '1110')
+  t.pass('for a publisher that counts copies')
+
+  stop.abort()
+  await until(() => demanded() === '1111')
+})
+
+test('a node without a seeder, or with a small core, rebuilds it unasked', async (t) => {
+  const { root, artifact, openNode, waitOn } = await besideSeeder(t)
+  const [alone, other] = [await openStore(t, `${root}/a`), await openStore(t, `${root}/b`)]
+  const { signal } = new AbortController()
+  await alone.store.waitForDemand(artifact.tree, signal)
+  link(t, alone, other)
+  const wait = waitOn(other)
+  await until(() => wait.isDemanded)
+  await (await openNode('node')).store.waitForDemand({ ...artifact.tree, bytes: MIB }, signal)
+  t.pass('all three waits have ended')
 })
