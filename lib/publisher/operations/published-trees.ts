@@ -9,7 +9,7 @@ import type { Disk } from '../../core/base/ports.ts'
 import { batchDisk } from '../../host/system/batch-disk.ts'
 import { OtaError, errorMessage, isOtaError, attempt } from '../../core/base/errors.ts'
 import { escapeText, listFirst } from '../../core/base/format-text.ts'
-import { SECOND, formatSize } from '../../core/base/units.ts'
+import { SECOND, formatSize, MIB } from '../../core/base/units.ts'
 import type { ReleaseStore } from '../../net/feed/release-store.ts'
 import {
   type Artifact,
@@ -43,6 +43,8 @@ import { releaseName } from '../release/select.ts'
 const CONNECT_MS = 15 * SECOND
 /** Time for connected peers to say which cores they have. */
 const ANSWER_MS = 4 * SECOND
+/** A patch that replaces up to this much takes less than a second to make. */
+const QUICK_PATCH_BYTES = 2 * MIB
 
 /** Like `findBaseTrees`, but uses the session's store and downloads the trees it lacks. */
 export function baseTreeFinder(operation: Operation, session: PeerSession): typeof findBaseTrees {
@@ -57,17 +59,23 @@ export function baseTreeFinder(operation: Operation, session: PeerSession): type
 
 type ReleasePack = ReleaseContent['packs'][number]
 
+interface ContentOptions {
+  /** Is given a disk on which it can read each pack's folder. */
+  readonly check?: (pack: ReleasePack, disk: Disk) => Promise<void>
+  /** The nodes still have these files, so only the patches that are quick to make are worth it. */
+  readonly isInstalled?: boolean
+}
+
 /**
  * Returns the content of a published release, ready for a new draft. Patches that are no longer
  * available are made again, as are those of a private network, where every release has its own key.
  * Throws `INCOMPLETE` if neither this home nor a peer has the files.
- * `check` is given a disk on which it can read each pack's folder.
  */
 export async function publishedContent(
   operation: Operation,
   session: PeerSession,
   release: KnownRelease,
-  check?: (pack: ReleasePack, disk: Disk) => Promise<void>
+  { check, isInstalled = false }: ContentOptions = {}
 ): Promise<ReleaseContent> {
   const { publisher } = session
   const { artifacts, source } = release.body
@@ -94,7 +102,9 @@ export async function publishedContent(
         : source
     })
     const packs: ReleasePack[] = []
-    for (const tree of trees) packs.push(await withPatches(operation, session, tree))
+    const replacedBytesMax = isInstalled ? QUICK_PATCH_BYTES : Infinity
+    for (const tree of trees)
+      packs.push(await withPatches(operation, session, tree, replacedBytesMax))
     return { packs, source: plainSource }
   })
 }
@@ -146,7 +156,8 @@ async function readPublishedTree(
 async function withPatches(
   operation: Operation,
   session: PeerSession,
-  { file, otaJson, published, toPatch: pack }: PublishedTree
+  { file, otaJson, published, toPatch: pack }: PublishedTree,
+  replacedBytesMax: number
 ): Promise<ReleasePack> {
   if (pack === null) return { file, otaJson }
   const findTrees: typeof findBaseTrees = async (publisher, bases, options) => {
@@ -159,12 +170,13 @@ async function withPatches(
         }
         if (hasSolidStream(pack, 'fast')) await extractChanged({ entries: [] })
         // First, so that the chunks which a base shares with them are decompressed only once.
-        for (const { artifact } of bases) {
+        for (const { artifact } of replacedBytesMax === Infinity ? bases : []) {
           const manifest = await cachedManifest(publisher, artifact.treeDigest)
           if (manifest !== null) await extractChanged(manifest)
         }
-        const found = await findBaseTrees(publisher, bases, { ...options, store })
-        for (const { tree } of found.trees) await extractChanged(tree.manifest)
+        const found = await findBaseTrees(publisher, bases, { ...options, store, replacedBytesMax })
+        for (const { tree } of found.trees)
+          if (tree.isSkipped !== true) await extractChanged(tree.manifest)
         return found
       })
     )

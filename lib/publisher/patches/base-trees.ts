@@ -32,7 +32,7 @@ export interface FoundTrees {
   readonly missing: readonly MissingTree[]
 }
 
-interface FindOptions {
+interface FindOptions extends Pick<ExtractBaseOptions, 'replacedBytesMax'> {
   /** The tree being packed. */
   readonly to: PackedFolder
   readonly scratch: string
@@ -47,7 +47,7 @@ interface FindOptions {
 export async function findBaseTrees(
   publisher: PublisherContext,
   bases: readonly PatchBase[],
-  { to, scratch, signal, store: openStore }: FindOptions
+  { to, scratch, signal, store: openStore, replacedBytesMax }: FindOptions
 ): Promise<FoundTrees> {
   const found: { base: PatchBase; tree: BaseTree }[] = []
   const missing: MissingTree[] = []
@@ -62,7 +62,14 @@ export async function findBaseTrees(
       const own = isWorthHashing ? await treeIn(publisher.disk, folder, base) : null
       const into = `${scratch}/base-${index}`
       const tree =
-        own ?? (await store.take(base.release.body, { artifact, next: to, into, signal }))
+        own ??
+        (await store.take(base.release.body, {
+          artifact,
+          next: to,
+          into,
+          signal,
+          replacedBytesMax
+        }))
       if (typeof tree === 'string') missing.push({ base, why: tree })
       else found.push({ base, tree })
     }

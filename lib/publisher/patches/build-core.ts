@@ -82,7 +82,11 @@ export async function makePatchCore(
     })
     const [newest] = costs
     const [tree] = trees
-    const useless = newest !== undefined && tree !== undefined && isPatchIneffective(newest)
+    const useless =
+      newest !== undefined &&
+      tree !== undefined &&
+      tree.tree.isSkipped !== true &&
+      isPatchIneffective(newest)
     const lint = useless ? await findUnpatchableFiles(disk, tree.tree, to) : []
     return { core: patches?.core ?? null, updates, solidBytes: patches?.solidBytes ?? null, lint }
   })

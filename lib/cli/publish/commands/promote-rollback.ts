@@ -68,8 +68,10 @@ export async function promote(context: CommandContext): Promise<CommandResult> {
         notes: given.notes || notes
       },
       prepare: () =>
-        publishedContent(context, session, source, async (pack, disk) => {
-          if (!flags.has('force')) await refuseForeignBinary({ ...publisher, disk }, pack)
+        publishedContent(context, session, source, {
+          async check(pack, disk) {
+            if (!flags.has('force')) await refuseForeignBinary({ ...publisher, disk }, pack)
+          }
         })
     })
   })
@@ -127,7 +129,8 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
         isImmediate: given.plan === null && staged === null
       },
       async prepare() {
-        const content = await publishedContent(context, session, target)
+        const isInstalled = isStillInstalled(history, target, current)
+        const content = await publishedContent(context, session, target, { isInstalled })
         const before = await replacedOtaJson(context, session, channel, content)
         const { trustState } = session.authority
         const fleet = { trustState, statuses: session.peer.gossip?.names.list() }
@@ -137,6 +140,16 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       }
     })
   })
+}
+
+/** Nodes keep the files of the release that they ran before the current one. */
+function isStillInstalled(
+  history: ReleaseHistory,
+  target: KnownRelease,
+  current: KnownRelease
+): boolean {
+  const next = { epoch: target.body.epoch, seq: target.body.seq + 1 }
+  return compareOrder(next, current.body) === 0 && history.wasServed(target) !== false
 }
 
 /** Whether aborts have already taken every node that reports back to `target`. */

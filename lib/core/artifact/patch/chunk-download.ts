@@ -12,6 +12,8 @@ import { contentHashes } from './tree-delta.ts'
 export interface BaseTree extends TreeOnDisk {
   /** From the head of its tree core. Without them, the folder must be complete. */
   readonly chunks?: readonly Chunk[]
+  /** It gets no patch, and its folder has no files. */
+  readonly isSkipped?: boolean
 }
 
 /** Tree core bytes that a node with `base` must fetch, including the head. */

@@ -146,6 +146,7 @@ async function makeAll(
   const sum = { bytes: 0, total: 0 }
   return await Promise.all(
     bases.map(async (base) => {
+      if (base?.isSkipped === true) return null
       let own = { bytes: 0, total: 0 }
       const onProgress = (bytes: number, total: number): void => {
         sum.bytes += bytes - own.bytes

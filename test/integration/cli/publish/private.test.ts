@@ -5,6 +5,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createPublisher } from '../../../../lib/publisher/api/publisher.ts'
 import { subscribe } from '../../../../lib/library/subscribe/subscribe.ts'
+import { MIB } from '../../../../lib/core/base/units.ts'
+import { noise } from '../../../support/core/artifact/trees.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import {
   InProcessCli,
@@ -102,6 +104,22 @@ test('promote and rollback encrypt the files again, with a new key', slow, async
   team.writeSite('3')
   const dry = await team.run('a', 'release', 'file:site', '--alone', '--dry-run')
   t.is(dry.exit, 0, dry.stderr)
+})
+
+test('a rollback makes no slow patch to the files that nodes still have', slow, async (t) => {
+  const team = await PrivateTeam.create(t)
+  await team.initSolo()
+  const program = noise(3 * MIB, 1)
+  const release = async (version: string): Promise<void> => {
+    team.writeSite(version)
+    writeFileSync(team.file('site/program'), program.fill(Number(version), 0, 8))
+    await team.release(version)
+  }
+  const rollBack = async (to: string): Promise<string> =>
+    (await team.run('a', 'rollback', '--to', to, '--alone', '--yes')).stdout
+  for (const version of ['1', '2', '3', '4']) await release(version)
+  t.ok(/download +at most/.test(await rollBack('3')), 'not to the previous release')
+  t.ok(/download +\d+ B from "3"/.test(await rollBack('2')), 'nodes may have removed an older one')
 })
 
 test(
