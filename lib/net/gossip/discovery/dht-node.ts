@@ -39,6 +39,8 @@ const relaysMax = 3
 const symmetricPunchesMax = 4
 /** A connection that has received nothing for this long has no path, although it counts as open. */
 const noPathMs = 5 * SECOND
+/** The interval of dht-rpc's own timer. */
+const drainMs = 750
 
 /**
  * A DHT node that dials peers at known addresses directly, and sends little while it is idle. It
@@ -60,6 +62,35 @@ export class DirectDialDht extends HyperDHT {
   /** By key: the peers that are known by a host name, and whether a lookup is under way. */
   readonly #named = new Map<string, { readonly peer: StaticPeer; isResolving: boolean }>()
   #served: { readonly topic: Bytes; readonly key: Bytes } | null = null
+
+  constructor(...options: ConstructorParameters<typeof HyperDHT>) {
+    super(...options)
+    this.#drainOnDemand()
+  }
+
+  /** dht-rpc's timer would wake the process 80 times a minute. It runs only while it has work. */
+  #drainOnDemand(): void {
+    const { io } = this
+    const [drain, token] = [io._drain.bind(io), io.token.bind(io)]
+    const send = io.congestion.send.bind(io.congestion)
+    const start = (): void => {
+      if (!this.destroyed) io._drainInterval ??= setInterval(() => io._drain(), drainMs).unref()
+    }
+    io._drain = () => {
+      drain()
+      if (io._secrets !== null || io.congestion._total > 0 || io._pending.length > 0) return
+      clearInterval(io._drainInterval ?? undefined)
+      io._drainInterval = null
+    }
+    io.congestion.send = () => {
+      start()
+      send()
+    }
+    io.token = (address, secret) => {
+      start()
+      return token(address, secret)
+    }
+  }
 
   /** Records a peer's address. Host names are resolved on every call, since they may change. */
   async addAddress(peer: StaticPeer): Promise<void> {

@@ -67,6 +67,13 @@ declare module 'hyperdht' {
     protected readonly io: {
       /** The last attempt to bind, which every later operation awaits. */
       _binding: Promise<void> | null
+      /** Calls `_drain`, which moves the congestion window on and renews the secrets of tokens. */
+      _drainInterval: NodeJS.Timeout | null
+      _drain(): void
+      readonly _secrets: unknown
+      readonly _pending: readonly unknown[]
+      readonly congestion: { readonly _total: number; send(): void }
+      token(address: DhtAddress, secret: number): Uint8Array
       readonly networkInterfaces: { destroy(): Promise<unknown> }
       table: { readonly id: Uint8Array; closest(target: Uint8Array): unknown }
     }

@@ -1,5 +1,6 @@
 /** Pins the internals of hyperdht and dht-rpc with which an idle node saves traffic. */
 /* oxlint-disable no-underscore-dangle -- names defined by hyperdht */
+import { setTimeout as sleep } from 'node:timers/promises'
 import createTestnet from '@hyperswarm/testnet'
 import test from 'brittle'
 import HyperDHT from 'hyperdht'
@@ -147,4 +148,22 @@ test('every other announcement of a topic goes to the closest nodes only', async
   t.alike([await asksAll(), await asksAll(), await asksAll()], [true, false, true])
   dht.widenAnnouncements()
   t.ok(await asksAll())
+})
+
+test('the timer of the congestion window runs only while it has work', async (t) => {
+  const { bootstrap } = await createTestnet(1, t)
+  const dht = new DirectDialDht({ host, bootstrap, ephemeral: true })
+  t.teardown(() => dht.destroy({ force: true }))
+  await dht.fullyBootstrapped()
+  const { io } = dht as unknown as {
+    io: { _drainInterval: unknown; token(address: object, secret: number): Uint8Array }
+  }
+  await waitFor('the timer to stop', () => io._drainInterval === null)
+  // The window holds 80 requests. The others wait for the timer.
+  const replies = await Promise.all(Array.from({ length: 100 }, () => dht.ping(bootstrap[0]!)))
+  t.is(replies.length, 100)
+  await waitFor('the timer to stop again', () => io._drainInterval === null)
+  io.token({ host }, 1)
+  await sleep(1_000)
+  t.not(io._drainInterval, null, 'the secrets of tokens go on being renewed')
 })
