@@ -82,8 +82,8 @@ export function standingReleases(
     ({ known }) => before === undefined || compareOrder(known.body, before) < 0
   )
   const kept = earlier.filter(({ aborted }) => !aborted)
-  const isReplaced = ({ known }: ReleaseFacts): boolean =>
-    kept.some((later) => endsRolloutOf(fleet.trustState, later.known, known))
+  const isReplaced = ({ known, superseded }: ReleaseFacts): boolean =>
+    superseded && kept.some((later) => endsRolloutOf(fleet.trustState, later.known, known))
   const served = kept.findLastIndex((facts) => wasInService(fleet, facts))
   const standing = kept.filter(
     (facts, index) =>

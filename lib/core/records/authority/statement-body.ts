@@ -2,6 +2,7 @@
 import { unreachable } from '../../base/assert.ts'
 import { equal, isZero, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
+import { memoize } from '../../base/memoize.ts'
 import { isCritical, type Ext } from '../codec/collections.ts'
 import { decodeControl, encodeControl } from './control.ts'
 import { decodeEra, encodeEra } from './era.ts'
@@ -15,6 +16,9 @@ import { decodeVariableChange, encodeVariableChange } from './variables.ts'
 
 /** A body that this version knows. */
 export type KnownBody = Exclude<Body, { readonly tag: 'unknown' }>
+
+/** A home has hundreds of releases, and loading it asks for each more than once. */
+const decodeReleaseOnce = memoize(decodeRelease)
 
 const knownRoles: ReadonlySet<number> = new Set(Object.values(ROLE))
 
@@ -49,7 +53,7 @@ export function decodeBody({ network, type, body }: Statement): Body {
     case STATEMENT.trust:
       return { tag: 'trust', trust: checkTrustNetwork(network, decodeTrust(body)) }
     case STATEMENT.release:
-      return { tag: 'release', release: checkHead(network, decodeRelease(body)) }
+      return { tag: 'release', release: checkHead(network, decodeReleaseOnce(body)) }
     case STATEMENT.control:
       return { tag: 'control', control: checkHead(network, decodeControl(body)) }
     case STATEMENT.era:

@@ -61,18 +61,22 @@ export function channelReleases(trustState: TrustState, channel: string): readon
   const byChannel = cached(cache, trustState, () => new Map())
   return cached(byChannel, channel, () => {
     const newest = admittedReleases(trustState, channel)
+    const enders = newest.filter(
+      ({ body }) => (body.supersedes ?? body.fixes) !== null || planRules(body.policy).isHotfix
+    )
     return newest
-      .map((known) => buildFacts(trustState, known, newest))
+      .map((known) => buildFacts(trustState, known, { all: newest, enders }))
       .toSorted((a, b) => compareOrder(a.known.body, b.known.body) || (a.hex < b.hex ? -1 : 1))
   })
 }
 
 const cache = new WeakMap<TrustState, Map<string, readonly ReleaseFacts[]>>()
 
+/** `all` is newest first. `enders` are those of them that can end the rollout of another. */
 function buildFacts(
   trustState: TrustState,
   known: KnownRelease,
-  all: readonly KnownRelease[]
+  { all, enders }: Readonly<Record<'all' | 'enders', readonly KnownRelease[]>>
 ): ReleaseFacts {
   const authorization = buildAuthorization(trustState, known, true)
   const { hex } = authorization
@@ -89,10 +93,10 @@ function buildFacts(
     // Ignore a widen beyond the signed stages.
     widenTo: widened <= rollout.stagePlan.list.length ? widened : 0,
     widenedMs: Math.max(...widensOf(trustState, known.id).map(({ body }) => body.head.issuedMs)),
-    superseded: all.some((later) => endsRolloutOf(trustState, later, known)),
+    superseded: enders.some((later) => endsRolloutOf(trustState, later, known)),
     repairs: repaired && toHex(repaired),
     isRollback: repaired !== null && isReturn(),
-    first: !all.some(({ body }) => compareOrder(body, known.body) < 0),
+    first: compareOrder((all.at(-1) ?? known).body, known.body) >= 0,
     invalid: findPolicyError(rollout)
   }
 }

@@ -2,6 +2,7 @@
  * Queries on whether a release may be installed: its quorum, pauses, aborts, floors and resumes.
  */
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { memoize } from '../../base/memoize.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import type { Floor } from '../../records/authority/common-fields.ts'
 import type { KnownControl, KnownRelease } from '../state/known-statement.ts'
@@ -64,9 +65,13 @@ interface FloorInForce {
 
 /** Floors of a channel that name a release held here, highest first. */
 export function floors(trustState: TrustState, channel: string): readonly FloorInForce[] {
+  return allFloors(trustState).filter(({ release }) => release.body.channel === channel)
+}
+
+const allFloors = memoize((trustState: TrustState): readonly FloorInForce[] => {
   const found: FloorInForce[] = []
   const add = (by: Bytes, trustVersion: number, release: KnownRelease | null): void => {
-    if (release?.body.channel === channel) found.push({ by, trustVersion, release })
+    if (release !== null) found.push({ by, trustVersion, release })
   }
   for (const { id, body } of activeRefusals(trustState)) {
     add(id, body.head.trustVersion, floorRelease(trustState, body.floor, body.release))
@@ -79,7 +84,7 @@ export function floors(trustState: TrustState, channel: string): readonly FloorI
   return found.toSorted(
     (a, b) => compareOrder(b.release.body, a.release.body) || compare(a.by, b.by)
   )
-}
+})
 
 /** How often a release's rollout has been resumed. Starts at 0 and never decreases. */
 export function resumeNumber(trustState: TrustState, releaseId: Bytes): number {
