@@ -2,7 +2,7 @@ import { alloc, equal, type Bytes } from '../base/bytes.ts'
 import { treeEntriesMax } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
-import { Hasher } from '../trust/hash.ts'
+import { hash, Hasher } from '../trust/hash.ts'
 import { encodeManifest, treeDigest, type Manifest, type FileEntry } from './manifest.ts'
 import { badPath } from './path-rules.ts'
 import { scanTree } from './scan.ts'
@@ -16,6 +16,13 @@ import {
   sealStagingFolder
 } from './staging-folder.ts'
 
+interface CopyOptions {
+  readonly artifact: Artifact
+  readonly into: string
+  /** From a scan that the caller has just made. Only its entries are copied. */
+  readonly manifest?: Manifest
+}
+
 /**
  * Copies a signed tree from an untrusted folder on this machine. Reads no more than the signed
  * size, follows no links, opens only regular files and hashes each byte as it is written. The copy
@@ -25,10 +32,10 @@ import {
 export async function copyTree(
   disk: Disk,
   from: string,
-  { artifact, into }: { readonly artifact: Artifact; readonly into: string }
+  { artifact, into, manifest: known }: CopyOptions
 ): Promise<void> {
-  await checkSize(disk, from, artifact)
-  const manifest = await scanTree(disk, from)
+  if (known === undefined) await checkSize(disk, from, artifact)
+  const manifest = known ?? (await scanTree(disk, from))
   const digest = treeDigest(encodeManifest(manifest, artifact.platform))
   if (!equal(digest, artifact.treeDigest)) throw badPath(from, 'is not the signed tree')
   await prepareStagingFolder(disk, into, artifact)
@@ -50,21 +57,21 @@ async function writeTree(
   for (const entry of entries) {
     if (entry.tag !== 'file') continue
     const source = `${from}/${entry.path}`
-    const hash = await copyFile(disk, source, `${into}/${entry.path}`, entry)
+    const copied = await copyFile(disk, source, `${into}/${entry.path}`, entry)
     // The file may have changed since the scan.
-    if (!equal(hash, entry.hash)) throw badPath(source, 'changed while it was read')
+    if (!equal(copied, entry.hash)) throw badPath(source, 'changed while it was read')
   }
   await makeLinks(disk, into, entries)
   await sealStagingFolder(disk, into, entries)
 }
 
 async function copyFile(disk: Disk, from: string, at: string, entry: FileEntry): Promise<Bytes> {
-  const hasher = new Hasher()
   if (entry.size <= writeBufferBytes) {
     const whole = await readExactly(disk, from, 0, entry.size)
     await disk.create(at, whole, installedFileMode(entry))
-    return hasher.update(whole).final()
+    return hash([whole])
   }
+  const hasher = new Hasher()
   await disk.create(at, alloc(0), 0o600)
   for (let offset = 0; offset < entry.size; offset += writeBufferBytes) {
     const size = Math.min(writeBufferBytes, entry.size - offset)

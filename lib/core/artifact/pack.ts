@@ -58,6 +58,8 @@ export interface PackOptions {
   readonly cache?: WorkCache
   /** Takes the place of the file hashes in the cache. Files that are read must match. */
   readonly known?: KnownHashes | null
+  /** Leaves out the chunks, for a tree that is copied and never published. Its core is of no use. */
+  readonly listsOnly?: boolean | undefined
   /** Chunks compressed at once. */
   readonly concurrency?: number
   readonly signal?: AbortSignal | undefined
@@ -116,7 +118,8 @@ export async function packManifest(
   const { folder, platform, manifest } = tree
   const { encode = compress } = options
   const manifestBytes = encodeManifest(manifest, platform)
-  const source = { disk, folder, sequence: buildContentSequence(manifest), encode, cache }
+  const sequence = buildContentSequence(options.listsOnly === true ? { entries: [] } : manifest)
+  const source = { disk, folder, sequence, encode, cache }
   const { leaves, order } = await encodeChunks(source, options)
   const packed = await encode(manifestBytes)
   const chunks = leaves.map(({ id, rawSize, codec }) => {

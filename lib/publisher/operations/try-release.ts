@@ -6,6 +6,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { copyTree } from '../../core/artifact/copy-tree.ts'
+import { encodeManifest } from '../../core/artifact/manifest.ts'
 import { viewInput } from '../../core/artifact/input-view.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { VERSION } from '../../core/base/package-version.ts'
@@ -122,7 +123,8 @@ async function scanInput(
   if (unknown !== undefined)
     throw new OtaError('USAGE', `--listen: ota.json has no listen entry "${unknown}"`)
   for (const warning of commandWarnings(otaJson)) operation.out.warn(warning)
-  return await scanFolder(operation, publisher, { folder, platform: null, exclude })
+  const listing = { ...operation, listsOnly: true }
+  return await scanFolder(listing, publisher, { folder, platform: null, exclude })
 }
 
 interface NodeSetup extends Pick<TryRequest, 'onOutput'> {
@@ -141,7 +143,8 @@ async function createNode(
   const view = await viewInput(batchDisk(), folder, scanned.exclude)
   const { platform, arch } = process
   await disk.makeFolder(home, 0o700)
-  return new ScratchNode({
+  const { manifest } = scanned.pack
+  const node: ScratchNode = new ScratchNode({
     clock,
     disk: realDisk(),
     treeDisk: disk,
@@ -151,11 +154,17 @@ async function createNode(
     local: () => local,
     facts: { platform, arch, node: appNodeVersion(), daemon: VERSION },
     artifact,
-    copyTo: async (into) => await copyTree(view.disk, folder, { artifact, into }),
+    copyTo: async (into) => {
+      await copyTree(view.disk, folder, { artifact, into, manifest })
+      // No file is noted as intact, so the start reads them all back.
+      const manifestBytes = encodeManifest(manifest)
+      node.deployer.noteVerified({ folder: into, manifestBytes, intact: new Map() })
+    },
     onOutput: (_slot, bytes) => {
       for (const line of Buffer.from(bytes).toString().trimEnd().split('\n')) onOutput(line)
     }
   })
+  return node
 }
 
 /** Another copy of the app would answer the checks in place of this one. */
@@ -173,8 +182,9 @@ async function takenAddresses(ota: OtaJson, local: LocalApp): Promise<readonly T
   return results
 }
 
-/** Release folders are read-only. */
+/** Release folders are read-only. `rm` takes a quarter of the time of `rmSync`, which can retry. */
 function removeNow(root: string): void {
   spawnSync('chmod', ['-R', 'u+rwX', root])
+  spawnSync('rm', ['-rf', root])
   rmSync(root, { recursive: true, force: true, maxRetries: 5 })
 }

@@ -1,6 +1,6 @@
 /** Runs compression with the home's cache and on all cores, and reports its progress. */
 import type { Manifest } from '../../core/artifact/manifest.ts'
-import { packTree, type Pack } from '../../core/artifact/pack.ts'
+import { packTree, type Pack, type PackOptions } from '../../core/artifact/pack.ts'
 import type { KnownHashes } from '../../core/artifact/scan.ts'
 import { errorMessage, orNull } from '../../core/base/errors.ts'
 import { formatProgress } from '../../core/base/format-progress.ts'
@@ -9,7 +9,9 @@ import { CompressPool } from '../../host/workers/compress-pool.ts'
 import type { PublisherContext, PublisherPaths, Operation } from '../context.ts'
 
 /** A dry run only reads the cache. Without `out`, nothing is reported. */
-export type PackOperation = Pick<Operation, 'dryRun'> & Partial<Pick<Operation, 'out' | 'signal'>>
+export type PackOperation = Pick<Operation, 'dryRun'> &
+  Partial<Pick<Operation, 'out' | 'signal'>> &
+  Pick<PackOptions, 'listsOnly'>
 
 export function workCache({ paths }: PublisherContext, { dryRun, out }: PackOperation): FileCache {
   return new FileCache(`${paths.home}/cache`, {
@@ -74,6 +76,7 @@ async function packOnce(
     return await packTree(publisher.disk, folder, platform, {
       cache,
       known,
+      listsOnly: operation.listsOnly,
       encode: pool.compress,
       concurrency: pool.concurrency,
       signal: operation.signal,
