@@ -53,6 +53,21 @@ export function batchDisk(syncFileSystem = syncfs): BatchDisk {
   }
 }
 
+/** Runs `build`, which fills `folder`, and then syncs its files. Removes them if that fails. */
+export async function buildFolder(
+  folder: string,
+  build: (disk: Disk) => Promise<unknown>
+): Promise<void> {
+  const disk = batchDisk()
+  await build(disk)
+  try {
+    await disk.flush()
+  } catch (error) {
+    await disk.remove(folder)
+    throw error
+  }
+}
+
 async function run(action: string, path: string, task: () => unknown): Promise<void> {
   await onDisk(action, path, async () => await Promise.resolve(task()))
 }
@@ -70,5 +85,7 @@ function write(path: string, flag: number, bytes: Bytes, mode: number | null): v
  */
 async function syncfs(path: string): Promise<boolean> {
   // Elsewhere, `sync` ignores its arguments and may return early.
-  return process.platform === 'linux' && (await outputOf(['/bin/sync', '-f', '--', path])) !== null
+  if (process.platform !== 'linux') return false
+  // Node's permission model may forbid child processes.
+  return (await outputOf(['/bin/sync', '-f', '--', path]).catch(() => null)) !== null
 }

@@ -12,7 +12,8 @@ import { unpackPatch } from '../../core/artifact/unpack-patch.ts'
 import { unpackTree } from '../../core/artifact/unpack.ts'
 import { memoryCache } from '../../core/artifact/work-cache.ts'
 import { MIB } from '../../core/base/units.ts'
-import { batchDisk } from '../system/batch-disk.ts'
+import { buildFolder } from '../system/batch-disk.ts'
+import { blockingDisk } from '../system/blocking-disk.ts'
 import { fileClockTickMs, isUnchanged } from '../system/compare-tree.ts'
 import type {
   VerifiedTree,
@@ -35,7 +36,7 @@ const pending = new Map<
   number,
   { resolve: (bytes: Bytes) => void; fail: (error: unknown) => void }
 >()
-const disk = batchDisk()
+const disk = blockingDisk()
 let verified: VerifiedTree | null = null
 let count = 0
 let blocks: AsyncIterator<Bytes> | null = null
@@ -58,6 +59,14 @@ async function request(body: WorkerRequest): Promise<Bytes> {
 
 function readBlock(index: number): Promise<Bytes> {
   return request({ tag: 'block', index })
+}
+
+function readPatch(offset: number, size: number): Promise<Bytes> {
+  return request({ tag: 'patch', offset, size })
+}
+
+async function onNeed(needed: readonly number[]): Promise<void> {
+  await request({ tag: 'need', blocks: [...needed] })
 }
 
 function onMessage(message: ToTreeWorker): void {
@@ -88,33 +97,17 @@ async function matches(
 
 async function runJob(job: TreeJob): Promise<void> {
   const { signal } = aborted
-  if (job.do === 'tree') {
-    await unpackTree(disk, {
-      ...job,
-      signal,
-      matches,
-      readBlock,
-      onNeed: async (needed) => {
-        await request({ tag: 'need', blocks: [...needed] })
-      }
-    })
-  } else if (job.do === 'patch') {
-    const read = async (offset: number, size: number): Promise<Bytes> =>
-      await request({ tag: 'patch', offset, size })
-    await unpackPatch(disk, { ...job, signal, matches, patch: { size: job.size, read } })
-  } else {
+  if (job.do === 'pack') {
     const cache = memoryCache(retainedBlockBytes)
     const { earlier: artifact, ...rest } = job
     const tree = { ...rest, ...(artifact && { earlier: { artifact, readBlock } }) }
-    sendPack(await repackTree(disk, tree, { encode: compressOnThisThread, cache }))
-    return
+    return sendPack(await repackTree(disk, tree, { encode: compressOnThisThread, cache }))
   }
-  try {
-    await disk.flush()
-  } catch (error) {
-    await disk.remove(job.into)
-    throw error
-  }
+  await buildFolder(job.into, (batch) =>
+    job.do === 'tree'
+      ? unpackTree(batch, { ...job, signal, matches, readBlock, onNeed })
+      : unpackPatch(batch, { ...job, signal, matches, patch: { size: job.size, read: readPatch } })
+  )
   send({ tag: 'done', verified })
 }
 

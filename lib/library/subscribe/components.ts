@@ -2,6 +2,12 @@
 import { dirname } from 'node:path'
 import type { Facts } from '../../core/base/errors.ts'
 import { OwnEvidenceLog } from '../../core/authority/own-evidence-log.ts'
+import { inlineTreeWorker, type TreeWorker } from '../../core/artifact/tree-worker.ts'
+import { unpackPatch } from '../../core/artifact/unpack-patch.ts'
+import { unpackTree } from '../../core/artifact/unpack.ts'
+import { buildFolder } from '../../host/system/batch-disk.ts'
+import { blockingDisk } from '../../host/system/blocking-disk.ts'
+import { isBare } from '../../host/system/packaged-host.ts'
 import { realClock } from '../../host/system/clock.ts'
 import { realDisk } from '../../host/system/disk.ts'
 import { realRandom } from '../../host/system/random.ts'
@@ -38,6 +44,8 @@ export interface SubscriptionIo {
   readonly random: Random
   readonly disk: Disk
   readonly log: Log
+  /** Unpacks releases, if it is quicker at that than `disk`. */
+  readonly work?: TreeWorker
   /** Replaces peers and downloads in a simulation. */
   readonly network?: (replica: Pick<Components, 'authority' | 'pool' | 'identity'>) => {
     createStore: () => ReleaseStore
@@ -49,7 +57,16 @@ export interface SubscriptionIo {
 
 export function createIo({ log }: SubscribeOptions): SubscriptionIo {
   const forward = (event: string, facts?: Facts): void => log?.(event, facts)
-  return { clock: realClock(), random: realRandom(), disk: realDisk(), log: forward }
+  const io = { clock: realClock(), random: realRandom(), disk: realDisk(), log: forward }
+  // Bare lacks some blocking calls, and those of Electron take an archive for a folder.
+  return isBare() || 'electron' in process.versions ? io : { ...io, work: blockingTreeWork }
+}
+
+/** The thread pool, and a sync for each file, would cost several times more than the work itself. */
+const blockingTreeWork: TreeWorker = {
+  unpackTree: (job) => buildFolder(job.into, (disk) => unpackTree(disk, job)),
+  unpackPatch: (job) => buildFolder(job.into, (disk) => unpackPatch(disk, job)),
+  packed: (tree, use) => inlineTreeWorker(blockingDisk()).packed(tree, use)
 }
 
 /** Components that exist once the subscription is open. */
@@ -72,7 +89,7 @@ export async function openComponents(
   own: Own,
   seeding?: Seeding
 ): Promise<Components> {
-  const { clock, random, disk, log } = io
+  const { clock, random, disk, log, work = inlineTreeWorker(disk) } = io
   const { folder, network, running, invite, slot } = options
   // The parent may also hold fetched releases, which other users must be able to reach.
   await disk.makeFolder(dirname(folder), 0o777)
@@ -92,7 +109,7 @@ export async function openComponents(
   const cipherOf: CipherLookup = async (core) =>
     identity.keyring.cipherOf(authority.trustState, core)
   const folders = openFolders(io, options, { authority, memory }, seeding)
-  const shared = { ...sharedStoreOptions(options, authority), findFolders: folders.find }
+  const shared = { ...sharedStoreOptions(options, authority), findFolders: folders.find, work }
   const storeOptions = { disk, folder: `${folder}/store`, cache: true, cipherOf, ...shared }
   const runs = () => describeRunningRelease(authority.trustState, memory.value.running)
   const parts = {
