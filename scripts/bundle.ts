@@ -12,8 +12,8 @@ import { licenceComment } from './licences.ts'
 
 const dist = join(import.meta.dirname, '..')
 const outdir = join(dist, 'bin')
-/** An update starts this thread twice, and would spend a tenth of its CPU time loading the modules. */
-const treeThread = join(outdir, 'tree-thread.bundle')
+/** These workers are started often, and would spend much of their CPU time loading modules. */
+const workers = ['tree-thread', 'patch-process']
 /** These have no CommonJS form, and Node 22 cannot `require` them before 22.12. */
 const esmOnly = new Set(['p-limit'])
 
@@ -31,7 +31,10 @@ const moduleLocations: Plugin = {
         .replaceAll('import.meta.url', `new URL('${file}', import.meta.url).href`)
         .replaceAll('import.meta.dirname', `__join(import.meta.dirname, '${dirname(file)}')`)
         .replaceAll('import.meta.filename', `__join(import.meta.dirname, '${file}')`)
-        .replaceAll("'tree-thread.js'", `'${relative(dirname(path), treeThread)}.mjs'`)
+        .replaceAll(
+          new RegExp(`'(${workers.join('|')})\\.js'`, 'g'),
+          `'${relative(dirname(path), outdir)}/$1.bundle.mjs'`
+        )
       return { contents }
     })
   }
@@ -42,7 +45,9 @@ const { outputFiles } = await build({
   entryPoints: {
     'ota-node.bundle': './lib/cli/node/main.js',
     'ota-publish.bundle': './lib/cli/publish/main.js',
-    'tree-thread.bundle': './lib/host/workers/tree-thread.js'
+    ...Object.fromEntries(
+      workers.map((name) => [`${name}.bundle`, `./lib/host/workers/${name}.js`])
+    )
   },
   outdir,
   outExtension: { '.js': '.mjs' },

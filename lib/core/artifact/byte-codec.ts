@@ -21,7 +21,7 @@ export class ByteReader {
   }
 
   get remaining(): number {
-    return this.input.byteLength - this.#offset
+    return this.input.length - this.#offset
   }
 
   /** Returns a view of the next `size` bytes. */
@@ -87,9 +87,9 @@ export class ByteSink {
   }
 
   bytes(part: Bytes): void {
-    this.#reserve(part.byteLength)
+    this.#reserve(part.length)
     this.#bytes.set(part, this.#size)
-    this.#size += part.byteLength
+    this.#size += part.length
   }
 
   /** UTF-8 after its length. */
@@ -123,8 +123,8 @@ export class ByteSink {
 
   #reserve(extraBytes: number): void {
     const required = this.#size + extraBytes
-    if (required <= this.#bytes.byteLength) return
-    const grown = alloc(Math.max(required, this.#bytes.byteLength * 2))
+    if (required <= this.#bytes.length) return
+    const grown = alloc(Math.max(required, this.#bytes.length * 2))
     grown.set(this.#bytes.subarray(0, this.#size))
     this.#bytes = grown
   }

@@ -1,5 +1,5 @@
 /** Builds a release tree on disk by applying a patch to an older tree. */
-import { equal, hashKey, type Bytes } from '../base/bytes.ts'
+import { equal, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { fileBytesMax } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
@@ -13,8 +13,7 @@ import {
   encodeManifest,
   treeDigest,
   type Manifest,
-  type StoredTree,
-  type FileEntry
+  type StoredTree
 } from './manifest.ts'
 import { matchesDigestPrefix } from './patch/apply-window.ts'
 import { completeManifest, decodeDelta, type NewTree } from './patch/tree-delta-reader.ts'
@@ -155,7 +154,6 @@ class PatchUnpacker {
   readonly #hashes: Bytes[] = []
   /** For each target content, the first entry that uses it. It is written to that path. */
   readonly #targets: readonly TargetEntry[]
-  readonly #written = new Set<string>()
   readonly #pool = new TaskPool()
   #currentFile: OutputFile | null = null
 
@@ -237,7 +235,6 @@ class PatchUnpacker {
     if (targetEntry === undefined || remaining === undefined)
       throw badPatch('produces too many bytes')
     const path = `${this.#options.into}/${targetEntry.path}`
-    this.#written.add(path)
     const buffer = new Uint8Array(Math.min(remaining, writeBufferBytes))
     const hasher = new Hasher()
     this.#currentFile = {
@@ -280,39 +277,27 @@ class PatchUnpacker {
       if (targetEntry === undefined) throw badPatch('produces too many files')
       const path = `${this.#options.into}/${targetEntry.path}`
       await this.#disk.create(path, new Uint8Array(0), installedFileMode(targetEntry))
-      this.#written.add(path)
       this.#hashes.push(new Hasher().final())
     }
   }
 
   /** Copies unchanged files from the base, and duplicates within the new tree. */
   async #copyExisting(manifest: Manifest): Promise<void> {
-    const folder = this.#options.from?.folder ?? ''
-    const pathByHash = new Map<string, string>()
-    for (const entry of this.#decoded.base.entries) {
-      if (entry.tag === 'file') pathByHash.set(hashKey(entry.hash), `${folder}/${entry.path}`)
+    const { into, signal } = this.#options
+    for (const [index, entry] of manifest.entries.entries()) {
+      const item = this.#decoded.tree.entries[index]
+      const source = item?.tag === 'target' ? this.#targets[item.target]?.path : item?.source
+      if (entry.tag !== 'file' || (item?.tag === 'target' && source === entry.path)) continue
+      signal?.throwIfAborted()
+      const from = `${item?.tag === 'target' ? into : this.#options.from?.folder}/${source}`
+      const [path, mode] = [`${into}/${entry.path}`, installedFileMode(entry)]
+      // The copy is hashed with the whole tree.
+      await this.#pool.start(() =>
+        entry.size === 0
+          ? this.#disk.create(path, new Uint8Array(0), mode)
+          : this.#disk.clone(path, from, mode)
+      )
     }
-    for (const [index, { path }] of this.#targets.entries()) {
-      pathByHash.set(hashKey(this.#hashes[index] ?? noHash), `${this.#options.into}/${path}`)
-    }
-    for (const entry of manifest.entries) {
-      if (entry.tag !== 'file') continue
-      this.#options.signal?.throwIfAborted()
-      await this.#pool.start(async () => await this.#copy(entry, pathByHash))
-    }
-  }
-
-  async #copy(entry: FileEntry, pathByHash: ReadonlyMap<string, string>): Promise<void> {
-    const path = `${this.#options.into}/${entry.path}`
-    const from = pathByHash.get(hashKey(entry.hash))
-    if (this.#written.has(path)) return
-    if (entry.size === 0) {
-      await this.#disk.create(path, new Uint8Array(0), installedFileMode(entry))
-      return
-    }
-    if (from === undefined) throw badPatch('refers to unknown content')
-    // The source was hashed earlier, and `verifyTree` hashes the copy.
-    await this.#disk.clone(path, from, installedFileMode(entry))
   }
 }
 

@@ -1,5 +1,5 @@
 /** Remembers the results of compression, so that unchanged data is not compressed again. */
-import { fromText, toHex, type Bytes } from '../base/bytes.ts'
+import { alloc, fromText, toHex, type Bytes } from '../base/bytes.ts'
 import { hash } from '../trust/hash.ts'
 
 /**
@@ -17,16 +17,20 @@ export function cacheKey(kind: string, inputs: readonly Bytes[]): Bytes {
   return hash([fromText(`${kind}\0`), ...inputs])
 }
 
-/** Keeps the first `maxBytes` that are put. */
+/** Keeps the first `maxBytes` that are put, in one buffer, whose memory then returns to the system. */
 export function memoryCache(maxBytes: number): WorkCache {
   const values = new Map<string, Bytes>()
-  let bytes = 0
+  const buffer = alloc(Math.max(0, maxBytes))
+  let end = 0
   return {
     get: (key) => Promise.resolve(values.get(toHex(key)) ?? null),
     keep: (key) => Promise.resolve(values.has(toHex(key))),
     put(key, value) {
-      bytes += value.byteLength
-      if (bytes <= maxBytes) values.set(toHex(key), value)
+      const start = end
+      end += value.byteLength
+      if (end > maxBytes) return Promise.resolve()
+      buffer.set(value, start)
+      values.set(toHex(key), buffer.subarray(start, end))
       return Promise.resolve()
     }
   }

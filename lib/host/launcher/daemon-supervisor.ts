@@ -19,8 +19,11 @@ export const noticeVariable = 'OTA_SHUTDOWN_NOTICE'
 const noticeTimeoutMs = 15_000
 /** A self-updated daemon is killed if it has not taken control by then. */
 const helloTimeoutMs = 60_000
-/** Limiting glibc's per-thread arenas saves a sixth of peak memory in a large fetch. */
-const MALLOC_ENV = { MALLOC_ARENA_MAX: '2' }
+/**
+ * Limiting glibc's per-thread arenas saves a sixth of peak memory in a large fetch. With a fixed
+ * threshold, large buffers return to the system when they are freed.
+ */
+const MALLOC_ENV = { MALLOC_ARENA_MAX: '2', MALLOC_MMAP_THRESHOLD_: '131072' }
 
 export interface DaemonSupervisorDeps {
   readonly pids: string

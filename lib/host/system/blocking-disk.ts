@@ -1,6 +1,5 @@
 import {
   chmodSync,
-  linkSync,
   lstatSync,
   readSync,
   rmdirSync,
@@ -15,7 +14,7 @@ import { setImmediate as yieldToLoop } from 'node:timers/promises'
 import { alloc, plain, type Bytes } from '../../core/base/bytes.ts'
 import type { Disk, Stat } from '../../core/base/ports.ts'
 import { MIB, SECOND } from '../../core/base/units.ts'
-import { FileCloner, type LinkCalls } from './file-cloner.ts'
+import { FileCloner } from './file-cloner.ts'
 import { sortBytewise, unadaptedDisk, openForReading, toStat } from './disk.ts'
 import { FileStamps } from './file-stamp.ts'
 import { bestEffort, diskError, errnoOf, onDisk } from './system-errors.ts'
@@ -41,11 +40,11 @@ export interface BlockingDiskOptions {
  */
 export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
   const disk = unadaptedDisk()
-  const cloner = new FileCloner({}, names)
+  const cloner = new FileCloner({})
   const stamps = stampClock && new FileStamps(settleMs, stampClock)
   let yieldedMs = performance.now()
 
-  async function run<T>(action: string, path: string, call: () => T): Promise<T> {
+  async function run<T>(action: string, path: string, call: () => T | Promise<T>): Promise<T> {
     if (performance.now() - yieldedMs > yieldMs) {
       await yieldToLoop()
       yieldedMs = performance.now()
@@ -99,15 +98,14 @@ export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
       if ((await run('remove', path, () => stat(path)))?.type === 'folder') await removeFiles(path)
       await disk.remove(path)
     },
-    clone: async (path, from, mode) =>
-      await run('copy', path, () => onDisk('copy', path, () => cloner.clone(path, from, mode)))
+    clone: (path, from, mode) =>
+      run('copy', path, () =>
+        cloner.linkNow(path, from, mode)
+          ? undefined
+          : onDisk('copy', path, () => cloner.clone(path, from, mode))
+      )
   }
   return forPlatform(blocking, process.platform)
-}
-
-const names: LinkCalls = {
-  lstat: async (path) => lstatSync(path),
-  link: async (from, path) => linkSync(from, path)
 }
 
 function unlessMissing<T>(call: () => T): T | null {

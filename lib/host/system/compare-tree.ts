@@ -66,6 +66,9 @@ const genericCacheFolder = /(?:^|\/)\.cache(?:\/|$)/
 const entriesPerTurn = 500
 /** Longer than a tick of the clock with which the kernel dates files. */
 export const fileClockTickMs = 20
+/** Holds a value of `IntactFiles` while it is made. Its key has the inode, and the hash implies the size. */
+const entryWords = new BigInt64Array(7)
+const entryBytes = new Uint8Array(entryWords.buffer)
 
 export async function compareTree(
   disk: Disk,
@@ -190,10 +193,12 @@ class Comparison {
   }
 
   #intactEntry(entry: FileEntry, stats: BigIntStats): string | null {
-    const stamp = this.#stamps.of(this.#locate(entry.path), stats)
-    if (stamp === undefined) return null
-    // Unlike a template, `join` gives a flat string, which takes a quarter of the memory.
-    return [stamp, toChars(entry.hash)].join()
+    if (!this.#stamps.isCertain(this.#locate(entry.path), stats)) return null
+    entryWords[0] = stats.dev
+    entryWords[1] = stats.mtimeNs
+    entryWords[2] = stats.ctimeNs
+    entryBytes.set(entry.hash, 24)
+    return toChars(entryBytes)
   }
 
   async #hasContent(entry: FileEntry, stats: BigIntStats): Promise<boolean> {

@@ -1,13 +1,7 @@
-import { constants, type Stats } from 'node:fs'
+import { constants, linkSync, lstatSync, type Stats } from 'node:fs'
 import { errnoOf } from './system-errors.ts'
 import { withFile } from './files.ts'
 import { fs } from './release-files.ts'
-
-/** The file system calls that can be replaced with synchronous ones. */
-export interface LinkCalls {
-  readonly lstat: (path: string) => Promise<Stats>
-  readonly link: (from: string, path: string) => Promise<void>
-}
 
 const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE, O_NOFOLLOW, O_RDONLY, O_RDWR } = constants
 const permissionBits = 0o7777
@@ -22,17 +16,15 @@ const fatalErrnos = ['EEXIST', 'ENOENT', 'ENOSPC', 'EDQUOT']
  */
 export class FileCloner {
   readonly #links: boolean
-  readonly #calls: LinkCalls
   /** Cached per device, because each failed attempt creates a file. */
   readonly #noReflink = new Set<number>()
 
-  constructor({ links = true }: { readonly links?: boolean }, calls: LinkCalls = fs) {
+  constructor({ links = true }: { readonly links?: boolean }) {
     this.#links = links
-    this.#calls = calls
   }
 
   async clone(path: string, from: string, mode: number): Promise<void> {
-    const found = await this.#calls.lstat(from)
+    const found = await fs.lstat(from)
     if (!this.#noReflink.has(found.dev)) {
       if (await succeeds(fs.copyFile(from, path, COPYFILE_EXCL | COPYFILE_FICLONE_FORCE))) {
         await finish(path, mode)
@@ -40,17 +32,26 @@ export class FileCloner {
       }
       this.#noReflink.add(found.dev)
     }
-    const isSame = found.isFile() && (found.mode & permissionBits) === mode
-    if (
-      this.#links &&
-      isSame &&
-      (mode & writeBits) === 0 &&
-      (await succeeds(this.#calls.link(from, path)))
-    ) {
-      return
-    }
+    if (this.#mayLink(found, mode) && (await succeeds(fs.link(from, path)))) return
     await fs.copyFile(from, path, COPYFILE_EXCL)
     await finish(path, mode)
+  }
+
+  /** Does at once what `clone` would do, if that is known to be a hard link. Otherwise false. */
+  linkNow(path: string, from: string, mode: number): boolean {
+    try {
+      const found = lstatSync(from)
+      if (!this.#noReflink.has(found.dev) || !this.#mayLink(found, mode)) return false
+      linkSync(from, path)
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  #mayLink(found: Stats, mode: number): boolean {
+    const isSame = found.isFile() && (found.mode & permissionBits) === mode
+    return this.#links && isSame && (mode & writeBits) === 0
   }
 }
 

@@ -44,15 +44,20 @@ export class FileStamps {
    * not certain. Take it before reading the file, and never compare those of different names.
    */
   of(path: string, stats: FileIdentity): string | undefined {
+    return this.isCertain(path, stats) ? identityOf(stats) : undefined
+  }
+
+  /** Whether any later write is certain to change the file's identity. */
+  isCertain(path: string, stats: FileIdentity): boolean {
     const nowMs = this.#now()
-    if (stats.ctimeNs % coarseNs === 0n) return undefined
-    if (Number(stats.ctimeNs / nsPerMs) >= nowMs - this.#settleMs) return undefined
+    if (stats.ctimeNs % coarseNs === 0n) return false
+    if (Number(stats.ctimeNs / nsPerMs) >= nowMs - this.#settleMs) return false
     let device = this.#devices.get(stats.dev)
     if (device === undefined || Math.abs(nowMs - device.atMs) > deviceMemoryMs) {
       device = { isReliable: hasReliableChangeTimes(path), atMs: nowMs }
       this.#devices.set(stats.dev, device)
     }
-    return device.isReliable ? identityOf(stats) : undefined
+    return device.isReliable
   }
 }
 

@@ -51,7 +51,7 @@ export function alignTarget(
   paramsAt: (k: number) => AlignmentParams
 ): readonly PatchOp[] {
   const { source, target } = matches
-  const [n, end] = [source.byteLength, target.byteLength]
+  const [n, end] = [source.length, target.length]
   const alignment = new Alignment(matches)
   let scan = 0
   let size = 0
@@ -146,15 +146,14 @@ class Alignment {
   run(scan: number): number {
     const { source, target } = this.#matches
     const sourcePos = scan + this.#offset
-    const max =
-      sourcePos < 0 ? 0 : Math.min(target.byteLength - scan, source.byteLength - sourcePos)
+    const max = sourcePos < 0 ? 0 : Math.min(target.length - scan, source.length - sourcePos)
     return commonLength(this.#matches, sourcePos, scan, max)
   }
 
   /** Ends the current alignment and starts one that maps target `scan` to source `matchAt`. */
   close(scan: number, matchAt: number): void {
     const { target } = this.#matches
-    const isEnd = scan === target.byteLength
+    const isEnd = scan === target.length
     let forward = this.#forward(scan)
     let backward = isEnd ? 0 : this.#backward(scan, matchAt)
     const overlap = this.#lastScan + forward - (scan - backward)
@@ -200,7 +199,7 @@ class Alignment {
   #forward(scan: number): number {
     const { source } = this.#matches
     const [from, sourcePos] = [this.#lastScan, this.#lastSourcePos]
-    const max = Math.min(scan - from, source.byteLength - sourcePos)
+    const max = Math.min(scan - from, source.length - sourcePos)
     let best = 0
     let length = 0
     // Each turn takes a run of equal bytes, and the different byte that ends it.

@@ -45,7 +45,7 @@ export async function* applyWindow(
       const next = source.next(sourceOffset, Math.min(remaining, pieceBytes - buffered))
       // Most reads are cached, and awaiting would cost more than the copy.
       const part = next instanceof Uint8Array ? next : await next
-      const size = part.byteLength
+      const size = part.length
       out.set(part, buffered)
       runs.add(out.subarray(buffered, buffered + size))
       buffered += size
@@ -61,8 +61,8 @@ export async function* applyWindow(
       const next = extra.next(Math.min(remaining, pieceBytes - buffered))
       const part = next instanceof Uint8Array ? next : await next
       out.set(part, buffered)
-      buffered += part.byteLength
-      remaining -= part.byteLength
+      buffered += part.length
+      remaining -= part.length
       if (buffered === pieceBytes) {
         yield out
         buffered = 0
@@ -94,12 +94,12 @@ class DifferenceRuns {
   }
 
   add(piece: Bytes): void {
-    for (let offset = 0; offset < piece.byteLength;) {
+    for (let offset = 0; offset < piece.length;) {
       if (this.#equal === 0 && this.#different === 0) this.#readRunPair()
-      const equalBytes = Math.min(this.#equal, piece.byteLength - offset)
+      const equalBytes = Math.min(this.#equal, piece.length - offset)
       offset += equalBytes
       this.#equal -= equalBytes
-      const changedBytes = Math.min(this.#different, piece.byteLength - offset)
+      const changedBytes = Math.min(this.#different, piece.length - offset)
       if (this.#equal > 0 || changedBytes === 0) continue
       const bytes = this.#differences.input
       const from = this.#differences.skip(changedBytes)

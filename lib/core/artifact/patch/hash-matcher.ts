@@ -80,7 +80,7 @@ class HashMatcher implements Matches {
     if (this.#differentAhead(wanted, k) <= maxDifferent) return 0
     const { starts, entries, step, shift, mask } = this.#index
     const wantedEntry = (Math.max(0, wanted) / step) << checkBits
-    const last = Math.min(k + step - 1, this.target.byteLength - gramBytes)
+    const last = Math.min(k + step - 1, this.target.length - gramBytes)
     let bestSize = 0
     let bestGain = -32
     // One of these grams is at an indexed position of any match.
@@ -116,7 +116,7 @@ class HashMatcher implements Matches {
   }
 
   #differentAhead(at: number, k: number): number {
-    const left = Math.min(this.source.byteLength - at, this.target.byteLength - k)
+    const left = Math.min(this.source.length - at, this.target.length - k)
     if (at < 0 || left < lookAheadBytes) return lookAheadBytes
     let counts = 0
     for (let i = 0; i < lookAheadBytes; i += 4) {
@@ -129,7 +129,7 @@ class HashMatcher implements Matches {
 
   #commonLength(at: number, k: number): number {
     const { source, target } = this
-    const limit = Math.min(source.byteLength - at, target.byteLength - k, maxMatchBytes)
+    const limit = Math.min(source.length - at, target.length - k, maxMatchBytes)
     let same = 0
     for (; same + 4 <= limit; same += 4) {
       const bits = this.#source.getInt32(at + same, true) ^ this.#target.getInt32(k + same, true)
@@ -153,10 +153,10 @@ interface GramIndex {
 }
 
 function buildIndex(source: Bytes, target: Bytes): GramIndex {
-  const isSmall = source.byteLength <= maxDenseBytes
+  const isSmall = source.length <= maxDenseBytes
   const step = isSmall ? 2 : 4
-  const ranges = isSmall ? [{ start: 0, end: source.byteLength }] : rangesToSearch(source, target)
-  const positionsEnd = Math.max(0, Math.floor((source.byteLength - gramBytes) / step) + 1)
+  const ranges = isSmall ? [{ start: 0, end: source.length }] : rangesToSearch(source, target)
+  const positionsEnd = Math.max(0, Math.floor((source.length - gramBytes) / step) + 1)
   const positions = ranges.map(({ start, end }) => ({
     start: Math.min(positionsEnd, Math.ceil(start / step)),
     end: Math.min(positionsEnd, Math.ceil(end / step))

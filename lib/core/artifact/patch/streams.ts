@@ -46,14 +46,14 @@ export function encodeStreams(source: Bytes, target: Bytes, ops: readonly PatchO
 /** Encodes a target that has no source as one literal operation, without copying it. */
 export function literalStreams(target: Bytes): PatchStreams {
   const control = new ByteSink()
-  for (const value of [0, target.byteLength, 0]) control.varint(value)
+  for (const value of [0, target.length, 0]) control.varint(value)
   const none = new Uint8Array(0)
   return { control: control.toBytes(), zeros: none, differences: none, extra: target }
 }
 
 /** Writes (equal, differing) run lengths for one copy. Only the first equal run may be empty. */
 function encodeCopy(source: Bytes, target: Bytes, zeros: ByteSink, differences: ByteSink): void {
-  const size = target.byteLength
+  const size = target.length
   const pair = { source, target }
   for (let offset = 0; offset < size;) {
     let end = offset + commonLength(pair, offset, offset, size - offset)

@@ -8,7 +8,8 @@ import { DROP, EDIT, KEEP, PUT, deltaSources } from './tree-delta.ts'
 
 /** An entry of the new tree. A target's hash is unknown until its content has been produced. */
 type NewEntry =
-  | { readonly tag: 'known'; readonly entry: TreeEntry }
+  /** `source` is the path in the old tree that has a file's content. */
+  | { readonly tag: 'known'; readonly entry: TreeEntry; readonly source?: string }
   | {
       readonly tag: 'target'
       readonly path: string
@@ -52,7 +53,8 @@ class DeltaReader {
   readonly #from: readonly TreeEntry[]
   readonly #entries: NewEntry[] = []
   readonly #sizes: number[] = []
-  readonly #used = new Set<string>()
+  /** The old entries that were not kept. */
+  readonly #replaced: TreeEntry[] = []
   #oldIndex = 0
   #lastPath = ''
 
@@ -71,7 +73,7 @@ class DeltaReader {
         throw badPatch('repeats an op')
       if ((op === EDIT || op === PUT) && count !== 0) throw badPatch('has an unexpected count')
       if (op === KEEP) this.#keep(count)
-      else if (op === DROP) this.#take(count)
+      else if (op === DROP) for (const entry of this.#take(count)) this.#replaced.push(entry)
       else if (op === EDIT) this.#edit()
       else this.#put()
       lastOp = op
@@ -81,14 +83,24 @@ class DeltaReader {
     return {
       entries: this.#entries,
       sizes: this.#sizes,
-      sources: deltaSources(this.#from, this.#used)
+      sources: this.#sources()
     }
+  }
+
+  /** The replaced contents that the new tree has nowhere. Few files need a key to be compared. */
+  #sources(): readonly FileEntry[] {
+    const starts = new Set(this.#replaced.map(startOf))
+    const used = new Set<string>()
+    for (const item of this.#entries) {
+      if (item.tag === 'known' && item.entry.tag === 'file' && starts.has(startOf(item.entry)))
+        used.add(hashKey(item.entry.hash))
+    }
+    return deltaSources(this.#replaced, used)
   }
 
   #keep(count: number): void {
     for (const entry of this.#take(count)) {
-      if (entry.tag === 'file') this.#used.add(hashKey(entry.hash))
-      this.#emit(entry.path, { tag: 'known', entry })
+      this.#emit(entry.path, { tag: 'known', entry, source: entry.path })
     }
   }
 
@@ -105,6 +117,7 @@ class DeltaReader {
     const size = (old?.tag === 'file' ? old.size : Number.NaN) + unzigzag(this.#reader.varint())
     if (old?.tag !== 'file') throw badPatch('edits an entry that is not a file')
     const { path, exec } = old
+    this.#replaced.push(old)
     this.#emit(path, { tag: 'target', path, exec, target: this.#addTarget(size) })
   }
 
@@ -136,9 +149,8 @@ class DeltaReader {
     }
     const oldEntry = this.#from[index]
     if (oldEntry?.tag !== 'file') throw badPatch('copies an entry that is not a file')
-    this.#used.add(hashKey(oldEntry.hash))
     const { size, hash } = oldEntry
-    return { tag: 'known', entry: { tag: 'file', path, exec, size, hash } }
+    return { tag: 'known', entry: { tag: 'file', path, exec, size, hash }, source: oldEntry.path }
   }
 
   #addTarget(size: number): number {
@@ -155,4 +167,9 @@ class DeltaReader {
     this.#lastPath = path
     this.#entries.push(entry)
   }
+}
+
+/** The first two bytes of a file's hash. */
+function startOf(entry: TreeEntry): number {
+  return entry.tag === 'file' ? ((entry.hash[0] ?? 0) << 8) | (entry.hash[1] ?? 0) : -1
 }

@@ -44,7 +44,7 @@ export function rangesToSearch(source: Bytes, target: Bytes): readonly ByteRange
     { start: start - blockBytes, end: Math.min(end, start + marginBytes) },
     { start: Math.max(start, end - marginBytes), end }
   ])
-  const wanted = [...gapsBetween(runs, source.byteLength), ...margins]
+  const wanted = [...gapsBetween(runs, source.length), ...margins]
   for (const { start, end } of wanted.toSorted(byStart)) search(start, end)
   return ranges
 }
@@ -66,7 +66,7 @@ function gapsBetween(runs: readonly ByteRange[], size: number): readonly ByteRan
 /** As rsync does, looks up each offset of the target among the blocks of the source. */
 function findRuns(source: Bytes, target: Bytes): readonly ByteRange[] {
   const [sourceView, targetView] = [viewOf(source), viewOf(target)]
-  const count = Math.floor(source.byteLength / blockBytes)
+  const count = Math.floor(source.length / blockBytes)
   // Sixteen slots for each block, so that few are lost to collisions.
   const shift = Math.clz32(count | 1) - 4
   const slots = new Int32Array(2 ** (32 - shift)).fill(-1)
@@ -74,15 +74,15 @@ function findRuns(source: Bytes, target: Bytes): readonly ByteRange[] {
     slots[hashBlock(sourceView, at) >>> shift] = at
   const runs: ByteRange[] = []
   const pair = { source, target }
-  let giveUpAt = target.byteLength / 2
-  for (let k = 0; k + blockBytes <= target.byteLength;) {
+  let giveUpAt = target.length / 2
+  for (let k = 0; k + blockBytes <= target.length;) {
     if (k > giveUpAt) return []
     const at = slots[hashBlock(targetView, k) >>> shift] as number
     if (at < 0) {
       k += 1
       continue
     }
-    const size = commonLength(pair, at, k, Math.min(source.byteLength - at, target.byteLength - k))
+    const size = commonLength(pair, at, k, Math.min(source.length - at, target.length - k))
     if (size >= blockBytes) {
       runs.push({ start: at, end: at + size })
       giveUpAt += size
