@@ -1,45 +1,51 @@
-import type { Bytes } from '../../core/base/bytes.ts'
 import type { Precedent } from '../../core/rollout/analysis/analysis.ts'
 import type { AnalysisState } from '../../core/rollout/analysis/types.ts'
-import type { NodeFacts } from '../../core/rollout/state/input.ts'
 import type { AnalysisEvent, SimulatedAnalysis } from './simulated-analysis.ts'
+import type { SimulatedMembers } from './simulated-members.ts'
 
-/** Replays the events of a machine's canary analysis as simulated time passes. */
+/** Plays a machine's canary analysis as simulated time passes, and shares its steps with the other members. */
 export class AgentAnalysis {
-  current: NonNullable<NodeFacts['analysis']> | null = null
+  state: AnalysisState | null = null
   readonly model: SimulatedAnalysis
   readonly #precedent: () => Precedent
-  #events: AnalysisEvent[] = []
+  readonly #members: SimulatedMembers
+  #events: Iterator<AnalysisEvent, void> | null = null
+  #next: AnalysisEvent | null = null
 
-  constructor(model: SimulatedAnalysis, precedent: () => Precedent) {
+  constructor(model: SimulatedAnalysis, precedent: () => Precedent, members: SimulatedMembers) {
     this.model = model
     this.#precedent = precedent
+    this.#members = members
   }
 
   get nextMs(): number {
-    return this.#events[0]?.atMs ?? Infinity
+    return this.#next?.atMs ?? Infinity
   }
 
   /** Whether the machine has yet to reach a result. */
   get isPending(): boolean {
-    return this.#events.length > 0 || this.current?.state === 'retrying'
+    return this.#next !== null || this.state === 'retrying'
   }
 
-  begin(release: Bytes, nowMs: number): void {
-    this.#events = [...this.model.attempt(nowMs, this.#precedent())]
-    this.current = { release, state: 'measuring' }
+  begin(nowMs: number): void {
+    const members = (atMs: number) => this.#members.seenBy(this, atMs)
+    this.#events = this.model.events(nowMs, this.#precedent(), members)
+    this.#next = this.#events.next().value ?? null
+    this.state = 'measuring'
   }
 
-  cancel(): void {
-    this.#events = []
-    this.current = null
+  cancel(nowMs: number): void {
+    this.#events = this.#next = this.state = null
+    this.#members.publish(this, { step: null, runsRelease: false }, nowMs)
   }
 
   /** Enters and returns the next state that is due, or null. */
   advance(nowMs: number): AnalysisState | null {
-    const event = this.nextMs <= nowMs ? this.#events.shift() : undefined
-    if (event === undefined || this.current === null) return null
-    this.current = { ...this.current, state: event.state }
-    return event.state
+    for (let event = this.#next; event !== null && event.atMs <= nowMs; event = this.#next) {
+      this.#members.publish(this, event, event.atMs)
+      this.#next = this.#events?.next().value ?? null
+      if (event.state !== this.state) return (this.state = event.state)
+    }
+    return null
   }
 }

@@ -48,6 +48,8 @@ export class Agent {
   #loopedMs: number | null = null
   #untilMs = Infinity
   #analysis: AgentAnalysis | null = null
+  /** The release of the last attempt. */
+  #analysed: Bytes | null = null
 
   constructor(index: number, key: Bytes, running: Bytes) {
     this.index = index
@@ -65,6 +67,7 @@ export class Agent {
       if (model.happens(this.#oldFailure)) this.#loopedMs = nowMs
       this.#oldFailure = noFailure
     }
+    const [release, state] = [this.#analysed, this.#analysis?.state]
     return {
       running: this.running,
       previous: this.#previous,
@@ -75,7 +78,7 @@ export class Agent {
       upgrade: this.#upgrade,
       shadowed: this.#shadowed,
       restarted: this.#restarted,
-      analysis: this.#analysis?.current ?? null,
+      analysis: release && state ? { release, state } : null,
       hasBaseline: () => this.#analysis?.model.hasBaseline(nowMs) ?? false,
       health: { loopedMs: this.#loopedMs, isBad: false },
       metrics: model.measured(this.index, this.#upgrade?.state === 'running')
@@ -169,7 +172,7 @@ export class Agent {
       }
       case 'rollback':
         if (action.atMs > nowMs) return
-        this.#analysis?.cancel()
+        this.#analysis?.cancel(nowMs)
         this.#rollBack()
         this.#upgrade = null
         // Decide again immediately, as another action may follow.
@@ -239,14 +242,15 @@ export class Agent {
       tries
     }
     this.#newFailure = model.newFails(this.index, stage, tries, nowMs)
-    this.#analysis?.begin(release, nowMs)
+    this.#analysed = release
+    this.#analysis?.begin(nowMs)
   }
 
   /** Rolls back on a regression, which counts as a failure only once it is confirmed. */
   #followAnalysis(nowMs: number): void {
     const analysis = this.#analysis
-    const release = analysis?.current?.release
-    if (analysis === null || release === undefined) return
+    const release = this.#analysed
+    if (analysis === null || release === null) return
     for (let state = analysis.advance(nowMs); state !== null; state = analysis.advance(nowMs)) {
       if (state === 'regressed') {
         this.#rollBack()
@@ -283,7 +287,7 @@ export class Agent {
     if (upgrade === null || upgrade.startedMs > nowMs) return
     const { release, tries } = upgrade
     this.failures++
-    this.#analysis?.cancel()
+    this.#analysis?.cancel(nowMs)
     this.#rollBack()
     this.#upgrade = { ...upgrade, state: 'failed', cause: 'crash-loop', tries: tries + 1 }
     this.#addToQuarantine(release)

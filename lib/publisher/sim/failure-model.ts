@@ -12,6 +12,7 @@ import {
 import { AgentAnalysis } from './agent-analysis.ts'
 import { randomFor, randomStreams } from './random.ts'
 import { SimulatedAnalysis } from './simulated-analysis.ts'
+import type { SimulatedMembers } from './simulated-members.ts'
 import { hasVerify } from '../../core/records/authority/pace-extension.ts'
 import { TrafficModel } from './traffic-model.ts'
 import {
@@ -88,6 +89,7 @@ interface FailureModelOptions {
   readonly isCurrentStage: (stage: number) => boolean
   /** What the nodes have reported so far. */
   readonly precedent: () => Precedent
+  readonly members: SimulatedMembers
 }
 
 /**
@@ -132,7 +134,7 @@ export class FailureModel {
     if (!verifies && (requestRate === 0 || this.#settings.policy === 'off')) return null
     const traffic = new TrafficModel(this.#seed, node, requestRate)
     const model = new SimulatedAnalysis(traffic, this.#workload, this.#settings, verifies)
-    return new AgentAnalysis(model, precedent)
+    return new AgentAnalysis(model, precedent, this.#options.members)
   }
 
   /** When the new version fails on a node. Each attempt is drawn independently. */

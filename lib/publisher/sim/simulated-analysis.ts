@@ -1,6 +1,8 @@
 import { PPM, SECOND } from '../../core/base/units.ts'
 import {
   asksAboutRegression,
+  enter,
+  hasPassed,
   usesSplit,
   type Precedent
 } from '../../core/rollout/analysis/analysis.ts'
@@ -26,12 +28,19 @@ import { isMeasurable } from '../../core/rollout/analysis/measuring.ts'
 import type { Sample } from '../../core/rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
 import type { AnalysisState } from '../../core/rollout/analysis/types.ts'
+import {
+  awaitSecondAttempt,
+  noMembers,
+  stepOf,
+  type Members
+} from '../../core/rollout/analysis/turns.ts'
 import { isVerificationDue } from '../../core/rollout/analysis/verification.ts'
+import type { MemberStatus } from './simulated-members.ts'
 import type { TrafficModel } from './traffic-model.ts'
 import type { Workload } from './workloads.ts'
 
-/** A change of state during an attempt. */
-export interface AnalysisEvent {
+/** A change of state or step during an attempt, or a moment at which the node looks at other members. */
+export interface AnalysisEvent extends MemberStatus {
   readonly atMs: number
   readonly state: AnalysisState
 }
@@ -45,7 +54,7 @@ const [release, previous] = ['new', 'old']
 const verifyPass = { failure: null, hasOwnCommand: true }
 
 /** The model has an ordinary release in an open rollout, and no commands. */
-const context: AnalysisContext = {
+const ordinary: AnalysisContext = {
   canRollBack: true,
   isCompleted: false,
   isWidened: false,
@@ -89,13 +98,26 @@ export class SimulatedAnalysis {
     return this.#hasBaseline
   }
 
-  /**
-   * The events of an attempt that starts at `startMs`, including those of its watch. The node rolls
-   * back at `regressed`.
-   */
+  /** The changes of state in an attempt of a node that has no other members. */
   attempt(startMs: number, precedent: Precedent): readonly AnalysisEvent[] {
+    const events = [...this.events(startMs, precedent, () => noMembers)]
+    return events.filter(({ state }, index) => state !== events[index - 1]?.state)
+  }
+
+  /**
+   * The events of an attempt that starts at `startMs`, including those of its watch. The node rolls back at
+   * `regressed`. Take the next event only at the time of the last, since `membersAt` is called then.
+   */
+  *events(
+    startMs: number,
+    precedent: Precedent,
+    membersAt: (nowMs: number) => Members
+  ): Generator<AnalysisEvent, void> {
     const settings = this.#settings
     const upgrade = { release, previous, id: (this.#attempt?.id ?? 0) + 1, settings }
+    let hasLooked = false
+    let members = noMembers
+    const context = { ...ordinary, members: () => ((hasLooked = true), members) }
     const installation = {
       running: release,
       upgrade,
@@ -105,29 +127,65 @@ export class SimulatedAnalysis {
     }
     let attempt = followInstallation(this.#canary(startMs), installation)
     this.#upgradedMs = Math.min(this.#upgradedMs, startMs)
-    const events: AnalysisEvent[] = []
+    let last: AnalysisEvent | undefined
     let [nowMs, switchedMs] = [startMs, startMs]
     for (let i = 0; i < windowsMax && attempt !== null; i++) {
+      this.#attempt = attempt
       // No signer answers in the model.
-      if (asksAboutRegression(attempt.analysis)) break
+      if (asksAboutRegression(attempt.analysis)) return
       const { state } = attempt.analysis
-      if (state !== events.at(-1)?.state) events.push({ atMs: nowMs, state })
+      const step = stepOf(attempt.analysis, settings, false)
+      if (step === 'works' && state === 'retrying')
+        return yield* this.#awaitTurn(attempt, nowMs, membersAt)
+      const runsRelease = state === 'measuring' || hasPassed(attempt.analysis)
+      if (state !== last?.state || step !== last?.step)
+        yield (last = { atMs: nowMs, state, step, runsRelease })
       const durationMs = nextWindowMs(attempt.analysis, settings)
-      if (durationMs === null) break
+      if (durationMs === null) return
       if (state === 'regressed') {
         const rolledBack = { ...installation, running: previous, upgrade: null }
         attempt = followInstallation({ ...emptyCanary, attempt }, rolledBack)
         switchedMs = nowMs + durationMs
       } else {
-        const samples = this.#samples(attempt, nowMs, durationMs, nowMs - switchedMs)
-        attempt = observeTraffic(attempt, { durationMs, samples, context }, settings)
+        const before: Attempt = attempt
+        const samples = this.#samples(before, nowMs, durationMs, nowMs - switchedMs)
+        const window = { durationMs, samples, context }
+        attempt = observeTraffic(before, window, settings)
+        // The analysis runs ahead of the other members, until a window's result depends on them.
+        if (hasLooked) {
+          yield { atMs: nowMs + durationMs, state, step, runsRelease }
+          members = membersAt(nowMs + durationMs)
+          attempt = observeTraffic(before, window, settings)
+          hasLooked = false
+        }
         if (isVerificationDue(attempt.analysis))
           attempt = observeVerification(attempt, verifyPass, settings, context)
       }
       nowMs += durationMs
     }
-    this.#attempt = attempt
-    return events
+  }
+
+  /** The node stays on the old version until the second attempt is its turn, or has failed elsewhere. */
+  *#awaitTurn(
+    attempt: Attempt,
+    sinceMs: number,
+    membersAt: (nowMs: number) => Members
+  ): Generator<AnalysisEvent, void> {
+    const settings = this.#settings
+    for (let atMs = sinceMs; ; atMs += settings.windowMs) {
+      yield { atMs, state: 'verifying', step: 'works', runsRelease: false }
+      const { action } = awaitSecondAttempt(
+        attempt.analysis,
+        atMs - sinceMs,
+        membersAt(atMs),
+        settings
+      )
+      if (action === 'wait') continue
+      const analysis = action === 'retry' ? attempt.analysis : enter(attempt.analysis, 'failed')
+      this.#attempt = { ...attempt, analysis }
+      const step = stepOf(analysis, settings, true)
+      return yield { atMs, state: analysis.state, step, runsRelease: false }
+    }
   }
 
   #samples(

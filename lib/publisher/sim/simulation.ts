@@ -39,6 +39,7 @@ import {
   type SimulationResult,
   type SimulationEnding
 } from './result.ts'
+import { SimulatedMembers } from './simulated-members.ts'
 import { SimFollowers } from './followers.ts'
 
 /** Long enough for a stall, which takes a week to be declared. */
@@ -91,7 +92,9 @@ export class Simulation {
     this.#rollout = rollout
     const isCurrentStage = (stage: number) => this.#topology.main.view?.stage === stage
     const precedent = () => precedentOf(this.pool, this.#hex)
-    this.#failureModel = new FailureModel(seed, rollout, { ...options, isCurrentStage, precedent })
+    const members = new SimulatedMembers(options.membership === 'open')
+    const shared = { ...options, precedent, members }
+    this.#failureModel = new FailureModel(seed, rollout, { ...shared, isCurrentStage })
     this.#falsifier = new ReportFalsifier(seed, options.lie ?? null)
     const salt = random.fill(alloc(32))
     this.#fleet = new SimFleet(nodes, salt, this.network)
@@ -105,10 +108,9 @@ export class Simulation {
     this.#scheduler = new TickScheduler(tickMs, (due, nowMs) => this.#tick(due, nowMs))
     const { main } = this.#topology
     const model = new FailureModel(seed, rollout, {
-      ...options,
+      ...shared,
       requestRate: 0,
-      isCurrentStage: () => true,
-      precedent
+      isCurrentStage: () => true
     })
     const inputOf = (agent: Agent, nowMs: number) => this.#input(agent, main, nowMs, model)
     const scheduler = this.#scheduler

@@ -5,14 +5,13 @@
 import { DAY, MINUTE, PPM, SECOND } from '../../../lib/core/base/units.ts'
 import { planStages } from '../../../lib/core/evidence/stage-plan.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
-import type { Precedent } from '../../../lib/core/rollout/analysis/analysis.ts'
+import type { AnalysisState } from '../../../lib/core/rollout/analysis/types.ts'
 import { analysisSettings } from '../../../lib/core/rollout/plan/analysis-settings.ts'
 import { smallSteps } from '../../../lib/core/rollout/plan/small-steps.ts'
+import { AgentAnalysis } from '../../../lib/publisher/sim/agent-analysis.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
-import {
-  SimulatedAnalysis,
-  type AnalysisEvent
-} from '../../../lib/publisher/sim/simulated-analysis.ts'
+import { SimulatedAnalysis } from '../../../lib/publisher/sim/simulated-analysis.ts'
+import { SimulatedMembers } from '../../../lib/publisher/sim/simulated-members.ts'
 import { defaultRequestRate, TrafficModel } from '../../../lib/publisher/sim/traffic-model.ts'
 import type { Workload } from '../../../lib/publisher/sim/workloads.ts'
 
@@ -32,6 +31,14 @@ interface ModelOptions {
   readonly requestRate?: number
 }
 
+interface ModelNode {
+  readonly analysis: AgentAnalysis
+  /** When it begins its next attempt. */
+  startMs: number
+  /** When it has first entered each state. */
+  readonly enteredMs: Map<AnalysisState, number>
+}
+
 const retryDelayMs = 30 * SECOND
 const stepOverheadMs = 90 * SECOND
 /** Leaves room for a baseline. */
@@ -45,33 +52,35 @@ export function modelRollout(
 ): TrafficRun {
   const random = new SeededRandom(seed)
   const settings = analysisSettings(policy)
-  const nodes: (readonly AnalysisEvent[])[] = []
+  const members = new SimulatedMembers()
+  const nodes: ModelNode[] = []
+  const timesOf = (state: AnalysisState): number[] =>
+    nodes.flatMap(({ enteredMs }) => enteredMs.get(state) ?? [])
   const haltMs = (): number =>
-    nodes
-      .flatMap((events) => events.find(({ state }) => state === 'failed')?.atMs ?? [])
-      .toSorted((a, b) => a - b)[failuresToHalt - 1] ?? Infinity
+    timesOf('failed').toSorted((a, b) => a - b)[failuresToHalt - 1] ?? Infinity
   let [nowMs, stage] = [releaseMs, 0]
   for (const size of stepSizes(policy, random)) {
     if (haltMs() <= nowMs || nodes.some(isAsking)) break
     stage++
-    const states = new Set(nodes.flat().map(({ state }) => state))
-    const isFirstStage = !states.has('passed')
-    const precedent = { isFirstStage, isFirstNode: isFirstStage && !states.has('not-measured') }
-    const step = Array.from({ length: size }, (_, i) => {
+    const isFirstStage = timesOf('passed').length === 0
+    const isFirstNode = isFirstStage && timesOf('not-measured').length === 0
+    const step = Array.from({ length: size }, (_, i): ModelNode => {
       const traffic = new TrafficModel(seed, nodes.length + i, requestRate)
-      const node = new SimulatedAnalysis(traffic, workload, settings)
-      return allAttempts(node, nowMs + stepOverheadMs * random.next(), precedent)
+      const model = new SimulatedAnalysis(traffic, workload, settings)
+      const analysis = new AgentAnalysis(model, () => ({ isFirstStage, isFirstNode }), members)
+      return { analysis, startMs: nowMs + stepOverheadMs * random.next(), enteredMs: new Map() }
     })
     nodes.push(...step)
-    nowMs = Math.max(nowMs, ...step.map(firstResultMs))
+    while (!step.every(hasResult)) nowMs = advance(nodes)
   }
+  while (advance(nodes) < Infinity);
   const isHalted = haltMs() < Infinity
   return {
     ending: isHalted ? 'halted' : nodes.some(isAsking) ? 'blocked' : 'completed',
     stage,
     exposed: nodes.length,
     minutes: Math.round(((isHalted ? haltMs() : nowMs) - releaseMs) / MINUTE),
-    rolledBack: nodes.filter((events) => events.some(({ state }) => state === 'regressed')).length
+    rolledBack: timesOf('regressed').length
   }
 }
 
@@ -85,24 +94,26 @@ function stepSizes(policy: Policy, random: SeededRandom): readonly number[] {
   return reached.map((count, i) => count - (reached[i - 1] ?? 0))
 }
 
-function allAttempts(
-  node: SimulatedAnalysis,
-  startMs: number,
-  precedent: Precedent
-): readonly AnalysisEvent[] {
-  const events = [...node.attempt(startMs, precedent)]
-  for (let last = events.at(-1); last?.state === 'retrying'; last = events.at(-1)) {
-    events.push(...node.attempt(last.atMs + retryDelayMs, precedent))
-  }
-  return events
+const dueMs = ({ startMs, analysis }: ModelNode): number => Math.min(startMs, analysis.nextMs)
+
+/** Plays the next event of any node, and returns its time. */
+function advance(nodes: readonly ModelNode[]): number {
+  const node = nodes.reduce((first, one) => (dueMs(one) < dueMs(first) ? one : first))
+  const nowMs = dueMs(node)
+  if (nowMs === Infinity) return nowMs
+  if (node.startMs === nowMs) node.analysis.begin(nowMs)
+  const state = node.analysis.advance(nowMs)
+  node.startMs = state === 'retrying' ? nowMs + retryDelayMs : Infinity
+  if (state !== null && !node.enteredMs.has(state)) node.enteredMs.set(state, nowMs)
+  return nowMs
 }
 
 /** The node has kept a release that regressed, and no signer answers. */
-function isAsking(events: readonly AnalysisEvent[]): boolean {
-  return events.at(-1)?.state === 'measuring'
+function isAsking(node: ModelNode): boolean {
+  return node.analysis.state === 'measuring' && dueMs(node) === Infinity
 }
 
-function firstResultMs(events: readonly AnalysisEvent[]): number {
-  const results = ['passed', 'not-measured', 'failed', 'inconclusive']
-  return events.find(({ state }) => results.includes(state))?.atMs ?? 0
+function hasResult(node: ModelNode): boolean {
+  const results = ['passed', 'not-measured', 'failed', 'inconclusive'] as const
+  return dueMs(node) === Infinity || results.some((state) => node.enteredMs.has(state))
 }

@@ -1,6 +1,13 @@
 import test from 'brittle'
-import { HOUR } from '../../../../lib/core/base/units.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
+import { noPrecedent } from '../../../../lib/core/rollout/analysis/analysis.ts'
+import { analysisSettings } from '../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
+import { AgentAnalysis } from '../../../../lib/publisher/sim/agent-analysis.ts'
+import { SimulatedAnalysis } from '../../../../lib/publisher/sim/simulated-analysis.ts'
+import { SimulatedMembers } from '../../../../lib/publisher/sim/simulated-members.ts'
+import { TrafficModel } from '../../../../lib/publisher/sim/traffic-model.ts'
+import { steadyWorkload, type Workload } from '../../../../lib/publisher/sim/workloads.ts'
 import { createSimulation, longTimeout } from '../../../support/publisher/simulation.ts'
 
 const base = { seed: 1, nodes: 5, basePpm: 0, requestRate: 10 }
@@ -55,4 +62,24 @@ test('a plan can require data or turn the analysis off', longTimeout, (t) => {
   t.is(exposedAt(10), 5)
   const off = { ...base, effect: errors, policy: planWith({ policy: 'off' }) }
   t.is(createSimulation(off).run().ending, 'completed')
+})
+
+const withOutage: Workload = (serving) => {
+  const isDown = Math.abs(serving.sinceUpgradeMs - 30 * MINUTE) < 3 * MINUTE
+  return steadyWorkload(serving).map((route) => (isDown ? { ...route, failing: 1 } : route))
+}
+
+test('an outage after the rollout restarts one node', longTimeout, (t) => {
+  const settings = analysisSettings(planWith({}))
+  const members = new SimulatedMembers()
+  const nodes = Array.from({ length: 8 }, (_, index) => {
+    const model = new SimulatedAnalysis(new TrafficModel(1, index, 10), withOutage, settings)
+    return new AgentAnalysis(model, () => noPrecedent, members)
+  })
+  for (const node of nodes) node.begin(DAY)
+  const states: (string | null)[] = []
+  for (let nowMs = DAY; nowMs < DAY + HOUR; nowMs += 2 * SECOND)
+    states.push(...nodes.map((node) => node.advance(nowMs)))
+  const count = (state: string): number => states.filter((one) => one === state).length
+  t.alike([count('passed'), count('regressed'), count('outage'), count('retrying')], [8, 1, 1, 1])
 })
