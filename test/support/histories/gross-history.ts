@@ -19,7 +19,7 @@ import { World } from './world.ts'
  * - `date`: it fails on all nodes from one moment.
  * - `lost tester`: the same, and the first node that rolls back loses its power.
  * - `outage`: both versions fail for some minutes.
- * - `flapping`: they do so six times, for 70 seconds each.
+ * - `flapping`: they do so six times, for 90 seconds each.
  * - `date after outage`: the release fails on all nodes a few minutes after an outage.
  * - `stale pool`: every process that runs at one moment fails from then on.
  */
@@ -126,7 +126,7 @@ class GrossWorld extends World {
     if (nowMs < this.fromMs) return false
     const sinceMs = nowMs - this.fromMs
     if (cause === 'outage') return sinceMs < outageMs
-    if (cause === 'flapping') return sinceMs < 6 * outageMs && sinceMs % outageMs < 70 * SECOND
+    if (cause === 'flapping') return sinceMs < 6 * outageMs && sinceMs % outageMs < 90 * SECOND
     if (cause === 'date after outage')
       return sinceMs < outageMs || (sinceMs > outageMs + calmMs && this.isNew(release))
     return cause === 'stale pool' ? startedMs < this.fromMs : this.isNew(release)

@@ -43,7 +43,7 @@ const successesPerFailure = 3
  * The windows for which a failure must last. A service that comes and goes can recover just as the node
  * rolls back. The second attempt goes back sooner, so that the old version then meets that outage.
  */
-const lastingWindows = { first: 6, again: 3, atSameAge: 1 }
+const lastingWindows = { first: 8, again: 3, atSameAge: 1 }
 /** So many usual gaps without a request are no chance. */
 const pauseGaps = 10
 /** In a test of the old version, so many windows can show that the rollback has helped. */

@@ -133,9 +133,11 @@ export function awaitTest(
   { others, isOpenNetwork }: Members
 ): { readonly row: TurnRow; readonly waiting: Analysis } {
   const waitedMs = analysis.waitedMs === null ? 0 : analysis.waitedMs + durationMs
-  // A further attempt belongs to this node's own test.
+  // A further attempt belongs to this node's own test, so it waits only for the end of an outage.
   const isTester = analysis.state === 'measuring' && analysis.attempt > 1
-  const heard = isTester ? [] : others.filter((one) => isHeard(one, checkMs))
+  const counts = ({ step, runsRelease }: OtherMember): boolean =>
+    !isTester || (step === 'outage' && !runsRelease && checkMs === undefined)
+  const heard = others.filter((one) => counts(one) && isHeard(one, checkMs))
   const has = (step: Step): boolean => heard.some((one) => one.step === step)
   // An outage from before the symptom is that member's own.
   const witnesses = heard.filter(

@@ -35,15 +35,15 @@ function secondsUntilTest(...args: Parameters<typeof membersOf>): number | null 
 }
 
 test('a node tests the old version at once, in its turn, or after a bounded wait', (t) => {
-  t.is(secondsUntilTest([]), 70)
-  t.is(secondsUntilTest([{ step: 'works' }]), 70)
-  t.is(secondsUntilTest([{ step: 'waiting' }]), 80, 'it announces its wish first')
-  t.is(secondsUntilTest([{ step: 'testing', ageMs: 2 * MINUTE }]), 70, 'a silent tester')
-  t.is(secondsUntilTest([{ step: 'outage', stepMs: HOUR }]), 80, 'an earlier outage')
-  t.is(secondsUntilTest([{ step: 'outage' }]), 70 + 600, 'one member may be wrong')
+  t.is(secondsUntilTest([]), 80)
+  t.is(secondsUntilTest([{ step: 'works' }]), 80)
+  t.is(secondsUntilTest([{ step: 'waiting' }]), 90, 'it announces its wish first')
+  t.is(secondsUntilTest([{ step: 'testing', ageMs: 2 * MINUTE }]), 80, 'a silent tester')
+  t.is(secondsUntilTest([{ step: 'outage', stepMs: HOUR }]), 90, 'an earlier outage')
+  t.is(secondsUntilTest([{ step: 'outage' }]), 80 + 600, 'one member may be wrong')
   t.is(secondsUntilTest([{ step: 'outage' }, { step: 'outage' }]), null)
-  t.is(secondsUntilTest([{ step: 'waiting', isAhead: true }]), 70 + 900, 'a member that lies')
-  t.is(secondsUntilTest([{ step: 'outage' }, { step: 'testing' }], true), 70 + 60, 'open network')
+  t.is(secondsUntilTest([{ step: 'waiting', isAhead: true }]), 80 + 900, 'a member that lies')
+  t.is(secondsUntilTest([{ step: 'outage' }, { step: 'testing' }], true), 80 + 60, 'open network')
 })
 
 test('a node whose failure ends while it waits neither rolls back nor starts again', (t) => {
@@ -72,4 +72,15 @@ test('a node that cannot roll back asks at once, and never blames the release', 
   node.context = { ...node.context, canRollBack: false }
   t.ok(node.serve(site(100), 2 * MINUTE).view.hold)
   t.is(node.serve(site(100), HOUR).view.decidedBy, 'gross-without-rollback')
+})
+
+function stateBeside(other: Partial<OtherMember>): string {
+  const node = passedNode(membersOf([])).serve(site(100)).rollBack().serve(site(0))
+  node.context = { members: () => membersOf([other]) }
+  return node.upgrade().serve(site(100), 8 * MINUTE).analysis.state
+}
+
+test('a second attempt waits while the old version fails on another member', (t) => {
+  t.is(stateBeside({ step: 'outage', runsRelease: false }), 'measuring')
+  t.is(stateBeside({ step: 'outage' }), 'regressed', 'that member fails with the release')
 })
