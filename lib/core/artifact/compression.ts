@@ -3,11 +3,13 @@ import {
   brotliCompress,
   brotliCompressSync,
   brotliDecompress,
+  brotliDecompressSync,
   constants,
   type BrotliOptions
 } from 'node:zlib'
 import type { Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
+import { chunkBytesMax } from '../base/limits.ts'
 
 /**
  * Encoder 1 is one-shot brotli with quality 5, window 22, a size hint and generic mode. The
@@ -87,7 +89,10 @@ async function inflate(packed: Bytes, rawSize: number, label: string): Promise<B
   try {
     // The extra byte lets zlib detect the end without allocating a second buffer.
     const chunkSize = Math.max(64, rawSize + 1)
-    return await runZlib(brotliDecompress, packed, { maxOutputLength: rawSize, chunkSize })
+    const options = { maxOutputLength: rawSize, chunkSize }
+    // A chunk takes about as long as handing it to the thread pool.
+    if (rawSize <= chunkBytesMax) return brotliDecompressSync(packed, options)
+    return await runZlib(brotliDecompress, packed, options)
   } catch (cause) {
     if (cause instanceof RangeError) throw lengthError(label, rawSize, null, cause)
     throw new OtaError('HASH_MISMATCH', `${label} is not a brotli stream`, { cause })

@@ -35,6 +35,9 @@ export interface RawChunk {
   readonly raw: Bytes
 }
 
+/** The size of the chunk with which these bytes begin, if that needs no search. */
+type KnownSize = (ahead: Bytes) => number | null
+
 const windowBytes = MIB
 
 export const buildContentSequence = memoize((manifest: Manifest): ContentSequence => {
@@ -103,11 +106,11 @@ export function segmentChunker(
   disk: Disk,
   folder: string,
   isChecked = true
-): (segment: readonly FileContent[]) => AsyncGenerator<RawChunk> {
+): (segment: readonly FileContent[], known?: KnownSize) => AsyncGenerator<RawChunk> {
   const tree = { disk, folder, isChecked, window: alloc(windowBytes) }
-  return async function* (segment) {
+  return async function* (segment, known) {
     const [first] = segment
-    if (first !== undefined && first.size >= groupedBelow) yield* chunkFile(tree, first)
+    if (first !== undefined && first.size >= groupedBelow) yield* chunkFile(tree, first, known)
     else yield await readGroup(tree, segment)
   }
 }
@@ -146,7 +149,8 @@ async function readGroup(
 
 async function* chunkFile(
   { disk, folder, isChecked, window }: ChunkingContext,
-  content: FileContent
+  content: FileContent,
+  known: KnownSize | undefined
 ): AsyncGenerator<RawChunk> {
   const path = `${folder}/${content.path}`
   const hasher = isChecked ? new Hasher() : null
@@ -162,7 +166,7 @@ async function* chunkFile(
       await readInto(disk, path, done + end, window.subarray(end, end + more))
       end += more
     }
-    const size = nextChunkSize(window.subarray(0, end), from)
+    const size = known?.(window.subarray(from, end)) ?? nextChunkSize(window.subarray(0, end), from)
     const raw = window.subarray(from, from + size)
     hasher?.update(raw)
     yield { start: content.start + done, raw }

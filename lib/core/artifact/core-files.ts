@@ -1,5 +1,5 @@
 /** Reads single files of a tree from its core, without unpacking the others. */
-import { concat, equal, hashKey, type Bytes } from '../base/bytes.ts'
+import { alloc, concat, equal, hashKey, type Bytes } from '../base/bytes.ts'
 import type { Disk, Stat } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { Hasher } from '../trust/hash.ts'
@@ -39,11 +39,13 @@ export class CoreFiles {
     signal: AbortSignal
   ): Promise<void> {
     await makeFolders(disk, into, files)
+    // Allocating a buffer for each write costs more than filling it.
+    const buffer = alloc(writeBufferBytes)
     for (const file of files) {
       const [path, content] = [`${into}/${file.path}`, this.#contentOf(file)]
       if ((await disk.stat(path)) !== null) continue
       const write = (coreOnly: boolean): Promise<Bytes> =>
-        writeParts(disk, path, this.#reader.read(content, coreOnly), signal)
+        writeParts(disk, path, this.#reader.read(content, coreOnly), { signal, buffer })
       if (equal(await write(false), file.hash)) continue
       // A local chunk is matched by only a part of its hash, and its file may have changed.
       await disk.remove(path)
@@ -95,20 +97,20 @@ async function writeParts(
   disk: Disk,
   path: string,
   parts: AsyncIterable<Bytes>,
-  signal: AbortSignal
+  { signal, buffer }: { readonly signal: AbortSignal; readonly buffer: Bytes }
 ): Promise<Bytes> {
   const hasher = new Hasher()
-  const buffered: Bytes[] = []
-  let bytes = 0
+  let buffered = 0
   for await (const part of parts) {
     signal.throwIfAborted()
     hasher.update(part)
-    buffered.push(part)
-    bytes += part.byteLength
-    if (bytes < writeBufferBytes) continue
-    await disk.append(path, concat(buffered.splice(0)))
-    bytes = 0
+    if (buffered + part.length > buffer.length) {
+      await disk.append(path, buffer.subarray(0, buffered))
+      buffered = 0
+    }
+    buffer.set(part, buffered)
+    buffered += part.length
   }
-  await disk.append(path, concat(buffered))
+  await disk.append(path, buffer.subarray(0, buffered))
   return hasher.final()
 }

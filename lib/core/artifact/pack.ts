@@ -182,13 +182,12 @@ async function encodeChunks(
       }
       if (known !== null) continue
       const name = nameOfLarge(segment)
-      const earlier = (name && (await source.cache.getSegment(name))) ?? []
-      const earlierById = new Map(earlier.map((chunk) => [toHex(chunk.id), chunk]))
-      for await (const { start, raw } of chunkSegment(segment)) {
-        const chunk = { id: source.cache.idOf(raw), rawSize: raw.byteLength, start }
+      const earlier = new EarlierChunks(source.cache, name && (await source.cache.getSegment(name)))
+      for await (const { start, raw } of chunkSegment(segment, earlier.knownSize)) {
+        const { id, same } = earlier.identify(raw)
+        const chunk = { id, rawSize: raw.byteLength, start }
         const index = append(chunk.id, start)
         if (index === null) continue
-        const same = earlierById.get(toHex(chunk.id))
         if (same !== undefined) {
           leaves[index] = { ...same, start }
           continue
@@ -212,6 +211,40 @@ async function encodeChunks(
     await source.cache.putSegment(hashes, chunks)
   }
   return { leaves, order }
+}
+
+/**
+ * The chunks of a file's last version. Where a chunk ends depends only on its own bytes, so one that
+ * recurs needs no search. The exception is the last, which the end of the file has cut short.
+ */
+class EarlierChunks {
+  readonly #cache: PackCache
+  readonly #chunks: readonly EncodedChunk[]
+  readonly #indexById: ReadonlyMap<string, number>
+  #next = 0
+  #recurring: EncodedChunk | null = null
+
+  constructor(cache: PackCache, chunks: readonly EncodedChunk[] | null) {
+    this.#cache = cache
+    this.#chunks = chunks ?? []
+    this.#indexById = new Map(this.#chunks.map(({ id }, index) => [toHex(id), index]))
+  }
+
+  /** Tries the chunk that followed the previous one in the last version. */
+  readonly knownSize = (ahead: Bytes): number | null => {
+    const next = this.#next + 1 < this.#chunks.length ? this.#chunks[this.#next] : undefined
+    const recurs = next && equal(this.#cache.idOf(ahead.subarray(0, next.rawSize)), next.id)
+    this.#recurring = recurs === true ? next : null
+    return this.#recurring?.rawSize ?? null
+  }
+
+  /** Takes each chunk of the new version in turn. */
+  identify(raw: Bytes): { readonly id: Bytes; readonly same: EncodedChunk | undefined } {
+    const id = this.#recurring?.id ?? this.#cache.idOf(raw)
+    const index = this.#recurring ? this.#next : (this.#indexById.get(toHex(id)) ?? Infinity)
+    this.#next = index + 1
+    return { id, same: this.#chunks[index] }
+  }
 }
 
 /** A large file's chunks are also cached under its path, since its next version shares most of them. */

@@ -7,6 +7,7 @@ import { toZ32 } from '../../core/trust/z32.ts'
 import type { DaemonContext } from '../context/context.ts'
 import { keyPath, readMembership, saveKeyBackup } from '../identity/key-backup.ts'
 import { configuredInvite } from '../identity/open-identity.ts'
+import { readOrNull } from '../../host/system/files.ts'
 import { openSlotKeys } from '../../net/replica/slot-keys.ts'
 import { revokedAtMs } from '../../core/trust/revocations.ts'
 
@@ -20,8 +21,9 @@ export async function renewMembership(
   isClockConfirmed: () => Promise<boolean>
 ): Promise<boolean> {
   const { clock, disk, log, home, identity, pool } = context
-  // This runs every few seconds, and validating reads four files and two signatures.
-  const file = toText((await disk.read(keyPath(home, 'membership'))) ?? alloc(0))
+  // This runs every few seconds, and validating reads four files and two signatures. Through the
+  // thread pool, even one read would wake the daemon's threads a dozen times.
+  const file = toText(readOrNull(keyPath(home, 'membership')) ?? alloc(0))
   const isInUse = file.trim() === toZ32(identity.membership ?? alloc(0))
   const stored = isInUse ? null : await readMembership(disk, home)
   if (stored !== null && !equal(stored.wire, identity.membership ?? alloc(0))) {

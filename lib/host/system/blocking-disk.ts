@@ -42,13 +42,10 @@ export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
   const disk = unadaptedDisk()
   const cloner = new FileCloner({})
   const stamps = stampClock && new FileStamps(settleMs, stampClock)
-  let yieldedMs = performance.now()
+  const turn = new Turn()
 
   async function run<T>(action: string, path: string, call: () => T | Promise<T>): Promise<T> {
-    if (performance.now() - yieldedMs > yieldMs) {
-      await yieldToLoop()
-      yieldedMs = performance.now()
-    }
+    if (turn.isOver) await turn.end()
     try {
       return call()
     } catch (cause) {
@@ -74,7 +71,8 @@ export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
     for (const entry of entries) {
       const path = `${folder}/${entry.name}`
       if (entry.isDirectory()) await removeFiles(path)
-      else await run('remove', path, () => bestEffort(() => unlinkSync(path)))
+      else bestEffort(() => unlinkSync(path))
+      if (turn.isOver) await turn.end()
     }
     bestEffort(() => rmdirSync(folder))
   }
@@ -106,6 +104,20 @@ export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
       )
   }
   return forPlatform(blocking, process.platform)
+}
+
+/** The time for which blocking calls may keep the event loop waiting. */
+class Turn {
+  #startedMs = performance.now()
+
+  get isOver(): boolean {
+    return performance.now() - this.#startedMs > yieldMs
+  }
+
+  async end(): Promise<void> {
+    await yieldToLoop()
+    this.#startedMs = performance.now()
+  }
 }
 
 function unlessMissing<T>(call: () => T): T | null {

@@ -13,6 +13,7 @@ import { persistTarget } from '../../core/artifact/symlink-rules.ts'
 import { alloc, equal, toChars, type Bytes } from '../../core/base/bytes.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { MIB } from '../../core/base/units.ts'
+import { hash } from '../../core/trust/hash.ts'
 import { FileStamps } from './file-stamp.ts'
 import { errnoOf, onDisk } from './system-errors.ts'
 import { isSqliteDatabase } from './sqlite.ts'
@@ -204,7 +205,13 @@ class Comparison {
   async #hasContent(entry: FileEntry, stats: BigIntStats): Promise<boolean> {
     const intact = this.#intactEntry(entry, stats)
     const file = this.#locate(entry.path)
-    const found = await hashFile(this.#disk, file, entry.size, (this.#buffer ??= alloc(MIB)))
+    const { size } = entry
+    const buffer = (this.#buffer ??= alloc(MIB))
+    // For a small file, each further asynchronous call costs a tenth of the work.
+    const found =
+      size > 0 && size <= buffer.length
+        ? hash([await this.#disk.readAt(file, 0, size, buffer.subarray(0, size))])
+        : await hashFile(this.#disk, file, size, buffer)
     const isSame = equal(found, entry.hash)
     if (isSame && intact !== null) this.#intact.set(intactKey(entry, stats), intact)
     else this.#intact.delete(intactKey(entry, stats))

@@ -50,11 +50,11 @@ class Decoder {
   }
 }
 
-export function brotliDecompress(
-  packed: Bytes,
-  { maxOutputLength }: { readonly maxOutputLength: number },
-  callback: (error: unknown, raw?: Bytes) => void
-): void {
+interface DecodeOptions {
+  readonly maxOutputLength: number
+}
+
+export function brotliDecompressSync(packed: Bytes, { maxOutputLength }: DecodeOptions): Bytes {
   const decoder = new Decoder()
   const pieces: Bytes[] = []
   let size = 0
@@ -65,12 +65,24 @@ export function brotliDecompress(
       pieces.push(piece)
     }
     decoder.assertFinished()
-  } catch (error) {
-    return callback(error)
   } finally {
     decoder.close()
   }
-  callback(null, concat(pieces))
+  return concat(pieces)
+}
+
+export function brotliDecompress(
+  packed: Bytes,
+  options: DecodeOptions,
+  callback: (error: unknown, raw?: Bytes) => void
+): void {
+  let raw: Bytes
+  try {
+    raw = brotliDecompressSync(packed, options)
+  } catch (error) {
+    return callback(error)
+  }
+  callback(null, raw)
 }
 
 /** The part of a stream that `StreamedLiterals` uses. It decodes only as much as is read. */

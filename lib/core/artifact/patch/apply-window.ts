@@ -135,8 +135,8 @@ export function matchesDigestPrefix(prefix: Bytes, digest: Bytes | null): boolea
   return equal(prefix, digest === null ? new Uint8Array(8) : digest.subarray(0, 8))
 }
 
-/** Reads `size` bytes at `offset` of a window's source. The range must be in bounds. */
-type ReadSource = (offset: number, size: number) => Promise<Bytes>
+/** Reads `size` bytes at `offset` of a window's source. The range must be in bounds. It may use `into`. */
+type ReadSource = (offset: number, size: number, into?: Bytes) => Promise<Bytes>
 
 const pageBytes = 128 * KIB
 /** Patches of binaries make many short reads, mostly close to recent ones. */
@@ -168,12 +168,15 @@ class PageCache {
   }
 
   async #load(number: number, offset: number, size: number): Promise<Bytes> {
-    if (this.#pages.size * pageBytes >= maxCacheBytes) {
-      const [oldest = number] = this.#pages.keys()
-      this.#pages.delete(oldest)
-    }
     const start = number * pageBytes
-    this.#touch(number, await this.#read(start, Math.min(pageBytes, this.#size - start)))
+    const length = Math.min(pageBytes, this.#size - start)
+    let spare: Bytes | undefined
+    if (this.#pages.size * pageBytes >= maxCacheBytes) {
+      const [[oldest, page] = [number]] = this.#pages
+      this.#pages.delete(oldest)
+      if (page?.length === length) spare = page
+    }
+    this.#touch(number, await this.#read(start, length, spare))
     return this.#currentPage.subarray(offset - start, offset - start + size)
   }
 

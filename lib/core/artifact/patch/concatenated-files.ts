@@ -17,9 +17,9 @@ export interface FilePart {
 export async function readParts(
   disk: Disk,
   folder: string,
-  parts: readonly FilePart[]
+  parts: readonly FilePart[],
+  out: Bytes = new Uint8Array(parts.reduce((sum, { size }) => sum + size, 0))
 ): Promise<Bytes> {
-  const out = new Uint8Array(parts.reduce((sum, { size }) => sum + size, 0))
   let at = 0
   for (const { path, offset, size } of parts) {
     await readInto(disk, `${folder}/${path}`, offset, out.subarray(at, at + size))
@@ -57,8 +57,10 @@ export class ConcatenatedFiles {
     return start === undefined ? null : { start, end: start + entry.size }
   }
 
-  async read(start: number, size: number): Promise<Bytes> {
-    return await readParts(this.#disk, this.#folder, this.slice({ start, end: start + size }).parts)
+  /** `into` must have `size` bytes. */
+  async read(start: number, size: number, into?: Bytes): Promise<Bytes> {
+    const { parts } = this.slice({ start, end: start + size })
+    return await readParts(this.#disk, this.#folder, parts, into)
   }
 
   /** Describes a range for `readParts`. */

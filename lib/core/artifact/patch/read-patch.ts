@@ -58,8 +58,8 @@ export async function* readTargets(
     const extra = await openLiterals(patch, offset, window.extra)
     offset += window.extra.packedSize
     try {
-      yield* applyWindow({ ...streams, extra }, (at, size) =>
-        source.read(window.source.start + at, size)
+      yield* applyWindow({ ...streams, extra }, (at, size, into) =>
+        source.read(window.source.start + at, size, into)
       )
     } finally {
       extra.close?.()

@@ -19,8 +19,14 @@ export function commonLength(
   const short = Math.min(max, KIB)
   while (same < short && source[at + same] === target[k + same]) same += 1
   if (same < short) return same
-  for (let end = same + blockBytes; end <= max; same = end, end += blockBytes) {
-    if (!equal(source.subarray(at + same, at + end), target.subarray(k + same, k + end))) break
+  // Its size doubles while the run lasts, and then halves, to close in on the difference.
+  for (let size = blockBytes, isEnding = false; size >= blockBytes;) {
+    const end = same + size
+    const isSame =
+      end <= max && equal(source.subarray(at + same, at + end), target.subarray(k + same, k + end))
+    if (isSame) same = end
+    else isEnding = true
+    size = isEnding ? size / 2 : 2 * size
   }
   while (same < max && source[at + same] === target[k + same]) same += 1
   return same

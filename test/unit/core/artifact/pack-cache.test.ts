@@ -1,11 +1,12 @@
 /** Packing with a cache does less work and gives the same core. */
 import { rm, writeFile } from 'node:fs/promises'
 import test, { type TestContext } from 'brittle'
+import * as fc from 'fast-check'
 import { compressOnThisThread, type Compressor } from '../../../../lib/core/artifact/compression.ts'
 import { CoreHasher } from '../../../../lib/core/artifact/core-hasher.ts'
 import { PackCache } from '../../../../lib/core/artifact/pack-cache.ts'
 import { packTree } from '../../../../lib/core/artifact/pack.ts'
-import type { WorkCache } from '../../../../lib/core/artifact/work-cache.ts'
+import { memoryCache, type WorkCache } from '../../../../lib/core/artifact/work-cache.ts'
 import { concat, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
@@ -15,6 +16,8 @@ import { codeOf } from '../../../support/error-code.ts'
 
 const large = prose(MIB)
 const small = Array.from({ length: 40 }, (_, i) => [`src/${i}.js`, prose(5 * KIB, i + 1)] as const)
+
+const asIs: Compressor = async (bytes) => ({ codec: 0, bytes })
 
 async function setUp(t: TestContext) {
   const folder = await writeTree(await t.tmp(), { large, ...Object.fromEntries(small) })
@@ -50,6 +53,32 @@ test('only what changed is compressed again', async (t) => {
   const next = await pack()
   t.ok(next.compressed < 400 * KIB, `${next.compressed} bytes`)
   t.alike(next.core, (await packTree(disk, folder)).core)
+})
+
+test("the chunks of a large file's last version never change its core", async (t) => {
+  const folder = await t.tmp()
+  const edit = fc.tuple(fc.nat(2 * MIB), fc.nat(100 * KIB), fc.nat(100 * KIB), fc.boolean())
+  const property = fc.asyncProperty(
+    fc.array(edit, { minLength: 2, maxLength: 3 }),
+    async (edits) => {
+      const cache = memoryCache(32 * MIB)
+      let bytes = concat([noise(MIB), new Uint8Array(600 * KIB)])
+      for (const [at, removed, added, isAtEnd] of edits) {
+        const start = isAtEnd ? bytes.length : at
+        bytes = concat([
+          bytes.subarray(0, start),
+          noise(added, at),
+          bytes.subarray(start + removed)
+        ])
+        await writeFile(`${folder}/large`, bytes)
+        const cached = await packTree(disk, folder, '', { cache, encode: asIs })
+        const plain = await packTree(disk, folder, '', { encode: asIs })
+        if (toHex(cached.core.key) !== toHex(plain.core.key)) return false
+      }
+      return true
+    }
+  )
+  await t.execution(fc.assert(property, { numRuns: 15 }))
 })
 
 test('any part of the cache may be lost', async (t) => {
