@@ -57,7 +57,8 @@ export const networkMutants: Readonly<Record<string, Mutant>> = {
   'follower-first': {
     description: 'followers upgrade beside the first members',
     edits: [
-      ['core/rollout/stages/upgrade-turn.js', 'done > failed ? run.stage - 1 : 0', 'run.stage']
+      ['core/rollout/stages/upgrade-turn.js', 'done > failed ? run.stage - 1 : 0', 'run.stage'],
+      ['core/rollout/stages/upgrade-turn.js', '!awaitsTester(context, run)', 'true']
     ],
     network: 'public',
     suits: ({ isStaged, steps: [first] }) => isStaged && crashes(first)
