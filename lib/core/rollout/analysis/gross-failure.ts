@@ -229,13 +229,16 @@ export function isGrossFailureDue(analysis: Analysis, settings: AnalysisSettings
   })
 }
 
-/** Only a second attempt can fail a release, so it gives a bad start the longest warm-up. */
+/** Only a later attempt can fail a release, so it gives a bad start the longest warm-up. */
 function warmUpMs(analysis: Analysis, streak: Streak, settings: AnalysisSettings): number {
-  const { confirmations, repeats, state, warmedUpMs } = analysis
+  const { attempt, confirmations, repeats, state, warmedUpMs } = analysis
   const { minWarmUpMs, maxWarmUpMs, windowMs } = settings
   const isWarmingUp =
-    state === 'measuring' && warmedUpMs === null && !isSameAge(analysis, streak.onsetMs, settings)
-  if (confirmations === 0 || (streak.onsetMs > minWarmUpMs && !isWarmingUp)) return minWarmUpMs
+    confirmations > 0 &&
+    state === 'measuring' &&
+    warmedUpMs === null &&
+    !isSameAge(analysis, streak.onsetMs, settings)
+  if (attempt === 1 || (streak.onsetMs > minWarmUpMs && !isWarmingUp)) return minWarmUpMs
   if (repeats === null || hasServed(analysis) || streak.failed < streak.requests) return maxWarmUpMs
   if ((repeats.onsetMs ?? 0) > minWarmUpMs) return minWarmUpMs
   // If no request succeeds, the halt is due within that time, unless the requests are too few for that.

@@ -132,3 +132,10 @@ test('the second attempt outlasts a start in which a route fails as that of a ba
     )
   }
 })
+
+test('a release passes if a route of either version fails for minutes after a start', (t) => {
+  const runs = seeds.map((seed) =>
+    runRouteFault(({ ageMs }) => Number(ageMs < 150 * SECOND), 5, seed)
+  )
+  t.alike(new Set(runs.map(({ state }) => state)), new Set(['passed']))
+})
