@@ -238,7 +238,9 @@ function warmUpMs(analysis: Analysis, streak: Streak, settings: AnalysisSettings
     state === 'measuring' &&
     warmedUpMs === null &&
     !isSameAge(analysis, streak.onsetMs, settings)
-  if (attempt === 1 || (streak.onsetMs > minWarmUpMs && !isWarmingUp)) return minWarmUpMs
+  // The streak of one path can end and begin again while all routes keep failing.
+  const onsetMs = Math.min(...grossFailures(analysis).map(([, one]) => one.onsetMs))
+  if (attempt === 1 || (onsetMs > minWarmUpMs && !isWarmingUp)) return minWarmUpMs
   if (repeats === null || hasServed(analysis) || streak.failed < streak.requests) return maxWarmUpMs
   if ((repeats.onsetMs ?? 0) > minWarmUpMs) return minWarmUpMs
   // If no request succeeds, the halt is due within that time, unless the requests are too few for that.
