@@ -446,8 +446,8 @@ export class ReleaseStore extends Resource {
   }
 
   /**
-   * Returns once a copy of a tree core here would be of use: no connected peer offers a complete
-   * one, a peer is downloading it, or a publisher is counting copies. It returns at once for a small
+   * Returns once a copy of a tree core here would be of use: no peer has offered a complete
+   * one for `stallMs`, a peer is downloading it, or a publisher is counting copies. It returns at once for a small
    * core, and also when the local copy is replaced or deleted, or `signal` aborts.
    */
   async waitForDemand(core: CoreRef, signal: AbortSignal): Promise<void> {

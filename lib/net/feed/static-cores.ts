@@ -356,7 +356,7 @@ class CorePresence {
 
   /** See `ReleaseStore.waitForDemand`. */
   async waitForDemand({ key, blocks }: CoreRef, signal: AbortSignal): Promise<void> {
-    const { clock, cores, streams } = this.#deps
+    const { clock, cores, streams, stallMs } = this.#deps
     if (streams().length === 0) return
     const core = await cores.open(key)
     const { replicator } = core.core
@@ -367,10 +367,14 @@ class CorePresence {
     const demanded = new AbortController()
     const end = (): void => demanded.abort()
     let cancel: () => void = noop
+    let hadHolder = false
     const check = (): void => {
       const holders = completePeers(core.peers, blocks)
       const isWanted = core.peers.some((one) => one.remoteDownloading && !holders.includes(one))
-      if (isWanted || holders.length === 0) end()
+      hadHolder ||= holders.length > 0
+      if (isWanted || !hadHolder) end()
+      // A seeder leaves for a moment whenever another command of its home needs the store.
+      else if (holders.length === 0) cancel = clock.after(stallMs, end)
     }
     const checkSoon = (): void => {
       cancel()

@@ -141,7 +141,7 @@ async function besideSeeder(t: TestContext) {
   await seeder.store.buildTreeCore(pack)
   seeder.store.holders(artifact.tree)
   const openNode = async (name: string) => {
-    const node = await openStore(t, `${root}/${name}`)
+    const node = await openStore(t, `${root}/${name}`, { stallMs: 3 * SECOND })
     return { ...node, wire: link(t, seeder, node) }
   }
   const waitOn = ({ store }: TestStore, signal = new AbortController().signal) => {
@@ -174,6 +174,8 @@ test('a large core is rebuilt only once a peer may need it', async (t) => {
   t.is(demanded(), '0000', 'not beside a seeder, and not for a node that waits too')
 
   await left.wire.cut()
+  await sleep(1.5 * SECOND)
+  t.is(demanded(), '0000', 'not while the seeder may return')
   await until(() => demanded() === '1000')
   t.pass('when the seeder has left')
 
