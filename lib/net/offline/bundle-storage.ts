@@ -12,7 +12,10 @@ export interface BundleStorage {
   readonly home: string
   readonly authority: Pick<Authority, 'trustState' | 'intake' | 'list' | 'read'>
   readonly pool: Pool
-  readonly store: Pick<ReleaseStore, 'hasWhole' | 'blocks' | 'buildTreeCore' | 'drop' | 'cipherOf'>
+  readonly store: Pick<
+    ReleaseStore,
+    'hasWhole' | 'blocks' | 'buildTreeCore' | 'drop' | 'cipherOf' | 'rebuild'
+  >
   readonly nowMs: () => number
   /** Accepts an evidence record as if a peer had sent it. */
   readonly offerEvidence: (bytes: Bytes) => OfferResult

@@ -1,6 +1,6 @@
 /** Exports statements and release content to a bundle file. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
+import { orNull, OtaError } from '../../core/base/errors.ts'
 import { packTree } from '../../core/artifact/pack.ts'
 import { writeBundle, type CoreSource, type TransferOptions } from '../feed/bundle/write.ts'
 import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
@@ -160,11 +160,15 @@ export async function collectCores(
 async function loadTreeCore(
   { store, disk, versionFolder }: BundleStorage,
   release: Bytes,
-  { tree, treeDigest, platform }: Artifact
+  artifact: Artifact
 ): Promise<CoreSource | null> {
+  const { tree, treeDigest, platform } = artifact
   if (await store.hasWhole(tree)) return storedCore({ store }, tree)
   const folder = versionFolder(release)
   if (folder === null || (await disk.stat(folder))?.type !== 'folder') return null
+  // The node may have put off this rebuild, which reuses the blocks of its last core.
+  const result = await orNull(() => store.rebuild(artifact, folder))
+  if (result === 'rebuilt' || result === 'whole') return storedCore({ store }, tree)
   const pack = await packTree(await withShippedFiles(disk, [folder]), folder, platform)
   const cipher = await store.cipherOf(tree)
   const isSame =

@@ -72,6 +72,7 @@ async function setUp(
     pool: new Pool(node.authority.trustState),
     store: {
       hasWhole: async ({ key }) => await Promise.resolve(stored.has(toHex(key))),
+      rebuild: () => Promise.resolve('sparse'),
       cipherOf: () => Promise.resolve(null),
       blocks: () => {
         throw new Error('nothing is read')
