@@ -81,6 +81,7 @@ class Run {
     const script = fileURLToPath(new URL('./commands/library-calls.js', import.meta.url))
     const lines = await run(process.execPath, [script, bin], { cwd: work.path('') })
     for (const line of lines.trim().split('\n')) this.figures.push(JSON.parse(line) as Figure)
+    if (this.figures.some(({ cpuS }) => cpuS === null)) process.exitCode = 1
     await this.#time(steps.lastSteps)
   }
 

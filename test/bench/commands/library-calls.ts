@@ -1,10 +1,12 @@
 /**
  * Prints the CPU seconds of each call of the library, as lines of JSON. It runs in the benchmark's
  * folder while the node runs there, and takes the folder of the build to measure.
+ * It leaves out `publisher.seed`, `publisher.wait`, `link.apply` and the votes.
  */
 import { appendFileSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { errorMessage } from '../../../lib/core/base/errors.ts'
 import type * as Library from '../../../lib/index.ts'
 import type * as Updater from '../../../lib/library/updater/index.ts'
 import type * as Publisher from '../../../lib/publisher/api/index.ts'
@@ -100,6 +102,27 @@ async function timeUpdater(): Promise<void> {
   await updater.close()
 }
 
-await timePublisher()
-await timeSubscription()
-await timeUpdater()
+/** For an updater that was shipped with other files, the first release is an update. */
+async function timeUpdate(): Promise<void> {
+  const { openUpdater } = await load<typeof Updater>('library/updater/bundle.js')
+  appendFileSync('site/server.cjs', '// a line that is not released\n')
+  const options = { ...reach, channel: 'library', folder: resolve('bundled'), background: false }
+  const updater = await openUpdater({ ...options, bundled: 'site' })
+  try {
+    const result = await time('updater.update, one line', ['copy', 'hash'], () => updater.update())
+    if (updater.next === null) throw new Error(`there is no update: ${JSON.stringify(result)}`)
+    await time('updater.apply', [], () => updater.apply())
+    await time('updater.fail', [], () => updater.fail())
+    await time('updater.skip', [], () => updater.skip())
+    await time('updater.unskip', [], () => updater.unskip())
+  } finally {
+    await updater.close()
+  }
+}
+
+for (const part of [timePublisher, timeSubscription, timeUpdater, timeUpdate]) {
+  await part().catch((error: unknown) => {
+    const name = `${part.name}: ${errorMessage(error)}`
+    process.stdout.write(`${JSON.stringify({ name, floor: [], cpuS: null })}\n`)
+  })
+}

@@ -157,34 +157,47 @@ export const fleetSteps: readonly Step[] = [
   signed('env undo', '--alone')
 ]
 
-/** After the library's calls, since they end the node. */
+/** The command follows a change of this home that it needs. */
+const after = (before: string, next: Step): Step => ({ ...next, before })
+const newKey = (label: string): string =>
+  `pub keys new --label ${label} --memory 64MiB --passphrase-fd 3 3<passphrase &&
+  pub keys card --label ${label} -o ${label}.card --passphrase-fd 3 3<passphrase`
+
+/** After the library's calls, since they end the node, or change what later releases need. */
 export const lastSteps: readonly Step[] = [
-  // The changes of variables must have been handed over.
-  step('ota-node rollback', 'on rollback --yes', ['start', 'list'], {
+  step('ota-node run, after changes of variables', ':', ['link', 'hash'], {
     ...installs,
-    before: 'sleep 30'
+    before: `sleep 30 && ${publish(changeLine)} --label last`
   }),
-  on('quit')
+  step('ota-node rollback', 'on rollback --yes', ['start', 'list'], installs),
+  on('quit'),
+  signed('era date', 'next --at 30d --force --alone'),
+  signed('era cancel', 'next --alone'),
+  after(
+    `${newKey('beacon')} && ${newKey('builder')} &&
+    signed trust propose --add beacon=beacon.card --add build=org=builder.card --alone`,
+    signed('attest', 'last --build site --key builder --alone', 'hash')
+  ),
+  step(
+    'ota-publish beacon run',
+    'briefly $PUB beacon run --key beacon --home publisher --passphrase-fd 3 3<passphrase',
+    ['unlock']
+  ),
+  signed('trust revoke', 'builder --alone')
 ]
 
-const roles = 'needs a role or a second signer that the network lacks'
 const services = "changes the machine's services"
 const trouble = 'needs a node in trouble'
 
 /** The commands that are not timed, and why. */
 export const untimed: Readonly<Record<string, string>> = {
-  'ota-publish attest': roles,
-  'ota-publish endorse': roles,
-  'ota-publish beacon run': roles,
-  'ota-publish trust revoke': roles,
-  'ota-publish era date': 'needs an announced era; drafts as era announce does',
-  'ota-publish era cancel': 'needs an announced era; drafts as era announce does',
+  'ota-publish endorse': 'needs a plan with an endorser; signs as attest does',
   'ota-publish stop-run': trouble,
   'ota-node stop-run': trouble,
   'ota-node keep': trouble,
   'ota-node vote': 'needs a release with a vote',
   'ota-node quarantine clear': trouble,
-  'ota-node apply': 'installs as run does',
+  'ota-node apply': 'needs a node that stages releases; installs as run does',
   'ota-node daemon': 'is a part of run',
   'ota-node setup': services,
   'ota-node install': services,
