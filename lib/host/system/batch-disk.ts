@@ -3,7 +3,7 @@ import { dirname } from 'node:path'
 import pLimit from 'p-limit'
 import type { Bytes } from '../../core/base/bytes.ts'
 import type { Disk } from '../../core/base/ports.ts'
-import { blockingDisk } from './blocking-disk.ts'
+import { blockingDisk, Turn } from './blocking-disk.ts'
 import { onDisk } from './system-errors.ts'
 import { outputOf } from './run-bounded.ts'
 import { withFileSync, syncPath } from './files.ts'
@@ -28,6 +28,11 @@ export function batchDisk(syncFileSystem = syncfs): BatchDisk {
   const disk = blockingDisk()
   if (disk.isWindows === true) return { ...disk, flush: () => Promise.resolve() }
   const unsynced = new Set<string>()
+  const turn = new Turn()
+  async function run(action: string, path: string, task: () => unknown): Promise<void> {
+    await onDisk(action, path, async () => await Promise.resolve(task()))
+    if (turn.isOver) await turn.end()
+  }
   return {
     ...disk,
     async create(path, bytes, mode) {
@@ -66,10 +71,6 @@ export async function buildFolder(
     await disk.remove(folder)
     throw error
   }
-}
-
-async function run(action: string, path: string, task: () => unknown): Promise<void> {
-  await onDisk(action, path, async () => await Promise.resolve(task()))
 }
 
 function write(path: string, flag: number, bytes: Bytes, mode: number | null): void {

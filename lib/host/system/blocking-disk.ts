@@ -107,7 +107,7 @@ export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
 }
 
 /** The time for which blocking calls may keep the event loop waiting. */
-class Turn {
+export class Turn {
   #startedMs = performance.now()
 
   get isOver(): boolean {

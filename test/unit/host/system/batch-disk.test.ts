@@ -33,3 +33,12 @@ test('many files are flushed at once, or else one by one', async (t) => {
     t.is(calls, 1)
   }
 })
+
+test("a program's own callbacks run while many files are written", async (t) => {
+  const [folder, disk] = [await t.tmp(), batchDisk()]
+  const callback = { hasRun: false }
+  setImmediate(() => (callback.hasRun = true))
+  for (let index = 0; index < 20_000 && !callback.hasRun; index++)
+    await disk.create(`${folder}/${index}`, new Uint8Array(1), 0o644)
+  t.ok(callback.hasRun)
+})
