@@ -60,6 +60,15 @@ export function findCourse(facts: OutlookFacts): Course {
     return waitFor('members', 'the members that have become unavailable')
   const retry = findRetry(facts)
   if (retry !== null) return retry
+  const worse = facts.nodes.filter(
+    ({ faults }) =>
+      faults?.turn?.release === facts.release && faults.turn.step === 'worse' && !faults.finding
+  )
+  if (worse.length > 0)
+    return waitFor(
+      'reading',
+      `a reading on ${namesOf(worse)}, which so far is worse than before the upgrade`
+    )
   const rise = awaitedRise(facts)
   if (rise !== null) return waitFor('reading', `${rise.name} to rise on ${rise.node}`)
   const obstacle = waitOfKind(view.waits, 'finding', 'unpassed')

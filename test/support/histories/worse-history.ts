@@ -94,3 +94,30 @@ const plays: Record<(typeof causes)[number], (play: Play) => Promise<string | nu
     return null
   }
 }
+
+/** The reading is low from the start on the second node: for good, or in even seeds while it warms up. */
+export async function playLaterCanary(seed: number): Promise<string | null> {
+  const random = new SeededRandom(seed)
+  const lowMs = seed % 2 === 0 ? (2.5 + random.next()) * MINUTE : Infinity
+  const isLow = ({ index, isNew, uptimeMs }: Member): boolean =>
+    index === 1 && isNew && uptimeMs < lowMs
+  const world: World = {
+    keys: withProgress(metric(), false),
+    members: 4 + Math.floor(4 * random.next()),
+    hasDaemonWindows: true,
+    reading: (node) => (isLow(node) ? 10 : 100) * (0.95 + random.next() / 10)
+  }
+  const fleet = new PeerFleet(world, seed)
+  const second = fleet.members[1]!
+  const blocks = (): boolean => second.statusFor(fleet.canary).step === 'worse'
+  while (!second.isNew) await fleet.rollOutInQueue(Math.max(0, fleet.ms) + 10 * SECOND)
+  await fleet.run(2 * MINUTE)
+  if (!blocks()) return `the worse reading does not block the rollout: ${second.text}`
+  if (second.isWorse) return 'a problem is listed during the warm-up'
+  await fleet.run(40 * MINUTE)
+  if (lowMs === Infinity)
+    return hasFailed(fleet) ? null : `the release has not failed: ${second.text}`
+  return second.hasSucceeded && !blocks() && fleet.rollbacks === 0
+    ? null
+    : `no pass: ${second.text}`
+}

@@ -8,7 +8,7 @@ import { isFailingGrossly } from './gross-failure.ts'
 
 /**
  * - `failing`: a gross failure may have begun, or the node asks the signers about one.
- * - `worse`: a declared reading is clearly worse than before the upgrade.
+ * - `worse`: a declared reading is worse than before the upgrade.
  * - `waiting`: the node wants to test the old version, and waits for its turn.
  * - `testing`, then `outage` or `works`: that test, and its result.
  * - `retrying`, then `passed` or `failed`: the second attempt, and its result.
@@ -66,10 +66,20 @@ export function stepOf(
   settings: AnalysisSettings,
   isRetryDue: boolean
 ): Step | null {
-  const isWorse = Boolean(analysis.declared?.worse) && analysis.state !== 'inconclusive'
+  const isWorse = hasWorseReading(analysis) && analysis.state !== 'inconclusive'
   const step = stepInTest(analysis, settings, isRetryDue)
   if (!isWorse || analysis.state === 'failed') return step
   return step === null || step === 'failing' || step === 'passed' ? 'worse' : step
+}
+
+/** One that has yet to pass may be warming up. It raises no alarm, but others' passes must not widen the rollout meanwhile. */
+function hasWorseReading({ declared, state, isFirstNode }: Analysis): boolean {
+  if (declared === null) return false
+  const isLaterCanary = state === 'measuring' && declared.isAwaited && !isFirstNode
+  return (
+    declared.worse !== null ||
+    (isLaterCanary && declared.readings.some((one) => one.state === 'worse'))
+  )
 }
 
 function stepInTest(

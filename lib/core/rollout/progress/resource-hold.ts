@@ -1,14 +1,14 @@
 /**
  * Holds a rollout while upgraded nodes report a gross rise in memory, CPU or error output, or that
  * other members of their group have failed. So does an unexpected destination in a shadow run,
- * and a member on which requests have begun to fail, or a declared reading has become worse, since its pass.
+ * and a member on which requests have begun to fail, or a declared reading is worse, once any member has passed.
  */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
 import { includesId } from '../state/input.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
-import { hasPassed, type Reporter } from '../../evidence/reports/reporter.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { tallyOf, type RolloutContext } from './context.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { namedNodes } from '../state/node-names.ts'
@@ -48,7 +48,7 @@ export function egressQuestion(context: RolloutContext): CheckOutcome | null {
 /** A status that changes wakes no decision. */
 const statusPollMs = 5 * SECOND
 
-/** The members that have suspended their pass. They say so in their status, since a pass is signed only once. */
+/** The members that see such a symptom. They say so in their status, since a pass is signed only once. */
 function suspenders(context: RolloutContext): readonly Bytes[] {
   const { input, facts, wakeup } = context
   const keys = input.network.suspendersOf?.(facts.id) ?? []
@@ -78,12 +78,14 @@ export function resourceHolders(context: RolloutContext): readonly Reporter[] {
   const { trustsReports, holdsForSigners } = rulesOf(context)
   const suspending = suspenders(context)
   if (held + suspending.length === 0 || !(trustsReports || holdsForSigners)) return []
-  const { doubts, canaries } = tallyOf(context)
+  const { doubts, canaries, passed } = tallyOf(context)
+  // Before the first pass, the limit on exposure holds the other members back.
+  const trying = canaries.filter((one) => passed.length > 0 && one.result.kind === 'trying')
   const holders = [
     ...doubts.filter(
       ({ conflict, stage }) => !conflict && !isResourceHoldOverridden(context, stage)
     ),
-    ...canaries.filter((one) => hasPassed(one) && includesId(one.key, suspending))
+    ...[...passed, ...trying].filter((one) => includesId(one.key, suspending))
   ]
   return holders.length > Math.floor(n / 100) ? holders : []
 }

@@ -8,7 +8,10 @@ import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
 import type { DecideInput } from '../../../../../lib/core/rollout/state/input.ts'
 import { waitOfKind } from '../../../../../lib/core/rollout/state/wait.ts'
 import { FollowedFleet } from '../../../../support/core/rollout/followed-fleet.ts'
-import { MeasuringFleet } from '../../../../support/core/rollout/measuring-fleet.ts'
+import {
+  MeasuringFleet,
+  passesInThreeMinutes
+} from '../../../../support/core/rollout/measuring-fleet.ts'
 import type { SimulatedNode } from '../../../../support/core/rollout/simulated-fleet.ts'
 
 const withSuspenders = (input: DecideInput, keys: readonly Bytes[]): DecideInput => ({
@@ -61,4 +64,31 @@ test('no follower starts, even after the members have completed', (t) => {
   fleet.suspenders = []
   fleet.run(MINUTE)
   t.is(fleet.starts.length, 3)
+})
+
+/** The second node never passes, and its reading is worse from the start. */
+class UnevenFleet extends MeasuringFleet {
+  hasRecovered = false
+
+  get second(): SimulatedNode | undefined {
+    return this.upgraded.toSorted((a, b) => startOf(a) - startOf(b))[1]
+  }
+
+  override inputOf(node: SimulatedNode): DecideInput {
+    const keys = this.second === undefined || this.hasRecovered ? [] : [this.second.key]
+    return withSuspenders(super.inputOf(node), keys)
+  }
+}
+
+test("others' passes admit no further member while a later canary's reading is worse", (t) => {
+  const fleet = new UnevenFleet({ nodes: 6 })
+  fleet.analyse = (node, ageMs) =>
+    node === fleet.second && !fleet.hasRecovered
+      ? { state: 'measuring' }
+      : passesInThreeMinutes(node, ageMs)
+  fleet.advance(20 * MINUTE)
+  t.ok(fleet.upgraded.length <= 3, `${fleet.upgraded.length} have upgraded`)
+  fleet.hasRecovered = true
+  fleet.advance(HOUR, () => fleet.phases === 'completed')
+  t.is(fleet.phases, 'completed')
 })
