@@ -90,6 +90,10 @@ export function findCourse(facts: OutlookFacts): Course {
   if (ownTime !== undefined) return waitFor('time', ownTime)
   const waits = view.isLastStep === true ? [] : view.waits
   const other = waits.find(({ kind }) => !toldElsewhere.has(kind)) ?? view.next
+  if (other?.kind === 'first-stage') {
+    const { command } = remedy('', { kind: 'widen', release: facts.release })
+    return { cause: 'nodes', text: `${quoteWait(facts, other)}; to go on sooner, run: ${command}` }
+  }
   if (other !== null && other.kind !== 'nodes') return hasToWait(facts, 'nodes', other)
   return waitFor('nodes', describeNextStep(facts))
 }

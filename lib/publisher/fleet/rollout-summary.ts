@@ -1,6 +1,7 @@
 /** Words where a rollout stands. What it waits for, or why it needs a person, is told by its outlook. */
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import { isTestedByPeers } from '../../core/problems/check-problem.ts'
+import { graceMs } from '../../core/problems/facts.ts'
 import type { Outlook } from '../../core/problems/types.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
@@ -74,7 +75,12 @@ function describeState(
   const { running, nodes: total } = adoption(rollout)
   const installed = nodes.filter((node) => node.release === release)
   const isDown =
-    installed.length > 0 && installed.every((node) => node.state === 'down' || node.faults?.app)
+    installed.length > 0 &&
+    installed.every(
+      ({ state, faults: { app } = {} }) =>
+        state === 'down' ||
+        (app !== undefined && (app.health !== 'starting' || app.forMs >= graceMs))
+    )
   const notServing = { ...countNotServing(rollout), ...(isDown && { down: 0 }) }
   const share = `${scale > 1 ? 'about ' : ''}${describeShare(running, total, notServing)}`
   if (state === 'aborted' || state === 'halted' || state === 'rejected' || state === 'failed') {

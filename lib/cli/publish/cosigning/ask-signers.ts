@@ -166,7 +166,8 @@ function showProgress(
   const isFirst = shown === '' && !progress.isComplete
   const lines = isFirst ? [text, `  they run: ota-publish sign ${id}`] : [text]
   out.result('ask', requestData(draft, progress), lines)
-  if (isFirst) out.note('Ctrl-C withdraws the request, and the same command continues it')
+  if (isFirst)
+    out.note('Ctrl-C withdraws the request, and the same command with --ask continues it')
   return text
 }
 

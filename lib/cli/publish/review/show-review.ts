@@ -356,7 +356,7 @@ const EFFECTS: Readonly<Record<Control['action'], string>> = {
   abort: 'the rollout ends and nodes roll back, by default within ten minutes',
   resume: 'the rollout continues; blocks are lifted permanently',
   widen:
-    'waiting is skipped and a rise in resource use is accepted; the first bake, a halt and the signed plan are not'
+    'waiting is skipped and a rise in resource use is accepted; the first node must still pass, and a halt still stops it'
 }
 
 const widenAllEffect =

@@ -286,3 +286,9 @@ test('a release that has exited is not said to run', (t) => {
   const text = describe({ nodes: [makeRow('a', { release: 'two', state: 'trial', faults })] })
   t.ok(text.includes('is installed, but not healthy, on 1 of 1 node'), text)
 })
+
+test('a release that has just started is not called unhealthy', (t) => {
+  const faults = { app: { health: 'starting', forMs: 2_000 } }
+  const text = describe({ nodes: [makeRow('a', { release: 'two', state: 'trial', faults })] })
+  t.absent(text.includes('not healthy'), text)
+})
