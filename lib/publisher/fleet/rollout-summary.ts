@@ -74,13 +74,7 @@ function describeState(
     return `The state of ${label} is unknown: ${peers === 0 ? noPeerText(rollout.isRefused) : 'no node answered'}`
   const { running, nodes: total } = adoption(rollout)
   const installed = nodes.filter((node) => node.release === release)
-  const isDown =
-    installed.length > 0 &&
-    installed.every(
-      ({ state, faults: { app } = {} }) =>
-        state === 'down' ||
-        (app !== undefined && (app.health !== 'starting' || app.forMs >= graceMs))
-    )
+  const isDown = installed.length > 0 && installed.every(isUnhealthy)
   const notServing = { ...countNotServing(rollout), ...(isDown && { down: 0 }) }
   const share = `${scale > 1 ? 'about ' : ''}${describeShare(running, total, notServing)}`
   if (state === 'aborted' || state === 'halted' || state === 'rejected' || state === 'failed') {
@@ -92,6 +86,12 @@ function describeState(
   if (state !== 'completed' && nodes.length === 0)
     return `${label} is published, but no node has reported yet`
   return `${label} ${activities[state]} and ${isDown ? 'is installed, but not healthy,' : 'runs'} on ${share}`
+}
+
+function isUnhealthy({ state, faults: { app } = {} }: ObservedRollout['nodes'][number]): boolean {
+  return (
+    state === 'down' || (app !== undefined && (app.health !== 'starting' || app.forMs >= graceMs))
+  )
 }
 
 /** What has not been checked on the nodes that run the release. */
