@@ -1,3 +1,4 @@
+/** Gives simulated members each other's statuses, so that they take turns. No decision belongs here. */
 import { cached } from '../../core/base/once.ts'
 import type { Members, OtherMember, Step } from '../../core/rollout/analysis/turns.ts'
 

@@ -1,3 +1,4 @@
+// A stand-in for a slow container runtime, which exits only after the command has ended.
 import { spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
 import test from 'brittle'
