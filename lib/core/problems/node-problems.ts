@@ -342,10 +342,8 @@ function behind(subject: Subject): Finding | null {
   const { node, channel } = subject
   const text = lag(subject)
   if (text === null || channel.inService === null || node.kind === 'library') return null
-  // Its operator has chosen that delay, and it ends by itself.
-  if (node.reason?.code === 'age') return null
-  // Followers are spread on purpose.
-  if (node.reason?.kind === 'follower-turn') return null
+  // The operator or the plan has chosen these delays, and they end by themselves.
+  if (node.reason?.code === 'age' || node.reason?.code === 'jitter') return null
   const { release, forMs } = channel.inService
   const known = node.faults?.behind
   // A node that has just learned of the release gets its own time, unless it waits for its operator.

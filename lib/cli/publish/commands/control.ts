@@ -27,6 +27,7 @@ import { planInterimBrake } from '../interim-brake.ts'
 import { openHome, openSyncedHome } from '../home.ts'
 import { syncBeforeDecision } from '../publish-intent.ts'
 import { withSyncedView } from '../synced-view.ts'
+import { planRules } from '../../../core/evidence/modes.ts'
 import type { Pool } from '../../../core/evidence/pool.ts'
 import { releaseObjections } from '../../../publisher/network/evidence-sync.ts'
 import {
@@ -52,7 +53,7 @@ const EFFECTS: Readonly<Record<ControlOptions['action'] | 'all' | 'accept', stri
   pause: 'no node starts it until a quorum resumes it',
   abort: 'the rollout ends and nodes roll back',
   resume: 'the rollout continues, and nodes on which it failed try it again',
-  widen: 'the rollout advances to a later stage'
+  widen: 'the rollout goes on without its current wait'
 }
 
 export async function pauseRelease(context: CommandContext): Promise<CommandResult> {
@@ -169,7 +170,8 @@ async function control(
   const { resume: number = 0, stage = 0 } = draft.body.tag === 'control' ? draft.body.control : {}
   const data = { control: draft.id, action, release: release.id, number, stage, lifts }
   const isForAll = action === 'widen' && request.stage === 'all'
-  const to = action === 'widen' && !isForAll ? `  to stage ${stage}` : ''
+  const hasStage = action === 'widen' && !isForAll && planRules(release.body.policy).hasStages
+  const to = hasStage ? `  to stage ${stage}` : ''
   const stays =
     action === 'abort' && draft.body.tag === 'control'
       ? abortWithoutRollback({ ...found, trustState }, release, draft.body.control.floor)

@@ -3,6 +3,8 @@ import { equal } from '../../../core/base/bytes.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import { MINUTE, formatSize, PPM, DAY, HOUR, SECOND } from '../../../core/base/units.ts'
+import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import { toShortZ32 } from '../../../core/trust/z32.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
 import { diffPlans, planOverrides, reviewPlan } from '../../../publisher/review/plan-review.ts'
 import { matchingArtifact } from '../../../publisher/pack/previous-release.ts'
@@ -152,9 +154,7 @@ function planRows(review: ReleaseReview): readonly Row[] {
   return [
     main('plan', `${preset}${custom.length > 0 ? ', modified' : ''}: ${sentence}`),
     ...(isFirst ? [] : firstStageRows(review)),
-    ...(awaited
-      ? [main('', `counted from the end of the rollout of ${releaseName(awaited)}`)]
-      : []),
+    ...(awaited ? [main('', queueText(awaited))] : []),
     ...(groups?.isBlocked ? [main('', 'counted from when enough members are available')] : []),
     ...(artifacts[0]?.delays ?? []).map((line) => main('', escapeText(line))),
     ...changes.map((change) => detail('', changeText(formatPolicyChange(change)))),
@@ -171,6 +171,10 @@ function planRows(review: ReleaseReview): readonly Row[] {
       .map((change) => warning(`plan ${changeText(formatPolicyChange(change), 'instead of')}`)),
     ...(previous === null ? [] : droppedSettings(previous.body, custom, otaJsons[0] ?? null))
   ]
+}
+
+function queueText(awaited: KnownRelease): string {
+  return `it starts only after the rollout of ${releaseName(awaited)} has ended; --supersedes ${toShortZ32(awaited.id)} would end that`
 }
 
 function firstStageRows({ release: { policy } }: ReleaseReview): readonly Row[] {

@@ -35,7 +35,7 @@ import { isPrivate, privacySince } from '../../../core/records/authority/privacy
 import { repeatTag } from '../../../core/records/authority/kept-revocations.ts'
 import type { Revoke } from '../../../core/records/authority/revoke.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
-import { formatShare } from '../../../core/base/quantities.ts'
+import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import {
   revokedClaimsOf,
   revokedClaimsTag
@@ -404,7 +404,7 @@ function controlLines(out: Output, control: Control, input: ReviewInput): string
   if (floor.tag === 'release')
     lines.push(`  floor: no node goes below ${releaseText(out, floor.id, trustState)}`)
   if (floor.tag !== 'none') lines.push(`  ${floorEffect}`)
-  if (action === 'widen') lines.push(`  to stage ${stageText(control, trustState)}`)
+  if (action === 'widen') lines.push(...widenLines(control, trustState))
   if (acceptsErrorOutput(control))
     lines.push('  accepts the rise in its error output, and idle workers')
   if (acceptsGuesses(control))
@@ -451,11 +451,17 @@ function releaseText(out: Output, id: Bytes, trustState: TrustState | null): str
 }
 
 /** Stages are numbered from 1, both in the statement and in `watch`. */
-function stageText({ release, stage }: Control, trustState: TrustState | null): string {
-  const plan = (trustState === null ? null : findHeldRelease(trustState, release))?.body.policy.plan
-  const share = plan?.stages[stage - 1]?.sharePpm
-  if (plan === undefined || share === undefined) return `${stage} (plan not stored locally)`
-  return `${stage} of ${plan.stages.length}: ${formatShare(share)} of the fleet`
+function widenLines({ release, stage }: Control, trustState: TrustState | null): string[] {
+  const policy = (trustState === null ? null : findHeldRelease(trustState, release))?.body.policy
+  const share = policy?.plan.stages[stage - 1]?.sharePpm
+  if (policy === undefined || share === undefined)
+    return [`  to stage ${stage} (plan not stored locally)`]
+  const target = `  to stage ${stage} of ${policy.plan.stages.length}: ${formatShare(share)} of the fleet`
+  const leastMs = firstStageOf(policy)
+  return [
+    ...(planRules(policy).hasStages ? [target] : []),
+    ...(leastMs > 0 ? [`  ends the first stage's wait of ${formatDuration(leastMs)}`] : [])
+  ]
 }
 
 function liftedText(out: Output, id: Bytes, trustState: TrustState | null): string {

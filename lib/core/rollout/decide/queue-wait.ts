@@ -1,4 +1,5 @@
 import { toHex } from '../../base/bytes.ts'
+import { widensOf } from '../../trust/queries/release-permission.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
 import { ampleTraffic, minPlanDurationMs, stepDurationsMs } from '../plan/duration.ts'
@@ -9,7 +10,7 @@ import { describeWait } from '../state/wait-text.ts'
 import type { Wait } from '../state/wait.ts'
 import { formatTimeSpan } from '../../base/quantities.ts'
 
-type Fleet = Pick<AuthorityCheckInput, 'pool' | 'nowMs'>
+type Fleet = Pick<AuthorityCheckInput, 'pool' | 'nowMs' | 'trustState'>
 
 /** Describes the rollout that a newer release is queued behind, and the minimum wait. */
 export function describeQueueWait(
@@ -21,7 +22,9 @@ export function describeQueueWait(
   const name = body.label || toShortZ32(id)
   const run = runs[toHex(id)]
   if (run === undefined) return `queued behind ${name}`
-  const leftMs = minRemainingMs(body.policy, run, fleet)
+  // A widen skips some of the plan's waits, so their sum is no minimum.
+  const isWidened = widensOf(fleet.trustState, id).length > 0
+  const leftMs = isWidened ? 0 : minRemainingMs(body.policy, run, fleet)
   const wait = leftMs > 0 ? ` for at least ${formatTimeSpan(leftMs)}` : ''
   return `queued behind ${name}${wait}${awaited === null ? '' : `; ${describeWait(awaited)}`}`
 }

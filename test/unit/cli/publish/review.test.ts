@@ -316,6 +316,19 @@ test('a control review shows its release and every limit it sets', async (t) => 
   t.is(other.lines.at(-1)?.code, 'EQUIVOCATION', errorOf(other))
 })
 
+test('under a plan without stages, a widen names no stage, and the wait that it ends', async (t) => {
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b', 'c'], '--root', '2', '--release', '2')
+  signers.writeBuild('build', '1.0.0')
+  await release(signers, 'r1')
+  signers.writeBuild('build', '2.0.0')
+  const r2 = await release(signers, 'r2', '--nodes', '4')
+  const drafted = await signers.run('a', 'widen', r2, '-o', 'file:widen.req')
+  const shown = await signers.run('a', 'review', 'file:widen.req')
+  t.ok(shown.stdout.includes("ends the first stage's wait of 1 h"), shown.stdout)
+  for (const { stdout } of [drafted, shown]) t.ok(/widen(?![^]*to stage)/.test(stdout), stdout)
+})
+
 test('every signer sees a missing platform and a version that is not new', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   await signers.createNetwork(['a', 'b'], '--root', '2', '--release', '2')

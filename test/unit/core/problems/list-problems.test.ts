@@ -137,6 +137,7 @@ test('a node that stays behind is listed with its reason', (t) => {
       makeRow('held', { state: 'held', reason: statusReason('hold', 'held by its operator') }),
       makeRow('slow', { state: 'downloading', faults: { behind: { forMs: 5 * MINUTE } } }),
       makeRow('deaf', unaware),
+      makeRow('spread', { state: 'waiting', reason: statusReason('jitter', 'random delay') }),
       makeRow('full', { ...unaware, faults: disk })
     ),
     [

@@ -6,7 +6,9 @@ import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import {
   foundNetwork,
   idOfStatement,
+  makeControl,
   makeRelease,
+  signControl,
   signRelease
 } from '../../../support/core/statements.ts'
 import { openNode } from '../../../support/daemon/node-harness.ts'
@@ -16,6 +18,20 @@ const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
 const [first, second, third, fourth] = [1, 2, 3, 4].map((seq) =>
   signRelease(network.id, makeRelease(network.id, { seq, label: `${seq}.0.0`, policy }))
 ) as [never, never, never, never]
+
+test('a queued release promises no least wait behind a rollout that was widened', async (t) => {
+  const harness = await openNode(t, network)
+  await harness.deliver(network.first, first)
+  await harness.node.attach()
+  await harness.run(20 * MINUTE)
+  await harness.deliver(second)
+  await harness.run(SECOND)
+  const widen = makeControl(network.id, idOfStatement(second), { action: 'widen', stage: 1 })
+  await harness.deliver(third, signControl(network.id, widen))
+  await harness.run(SECOND)
+  const text = (await harness.node.status()).queued?.text ?? ''
+  t.ok(/^queued behind 2\.0\.0(;|$)/.test(text), text)
+})
 
 test('S69 status and why show the release queued behind a rollout', async (t) => {
   const harness = await openNode(t, network)
