@@ -19,6 +19,8 @@ export interface AttemptFacts {
   readonly isLastAttempt: boolean
   /** An earlier attempt has failed too, and the old version then worked. */
   readonly isRepeat: boolean
+  /** Most requests have failed again after a good start, at another age, and an earlier attempt ended in an outage. */
+  readonly resemblesOutage: boolean
   /** A process has failed, and the release has not been seen to work on any node. */
   readonly hasWorkedNowhere: boolean
   /** A process has failed in its trial within ten minutes of a boot. */
@@ -79,6 +81,21 @@ const whenOldVersionWorks: readonly AttemptRow[] = [
     fault: 'host',
     explanation:
       'The node lost all peers at two attempts, and reached them with the previous version, so it stays on that version, blocks the rollout and asks the signers.'
+  },
+  {
+    name: 'outage-may-have-returned',
+    when: {
+      signal: ['requests', 'new-paths'],
+      oldVersion: 'works',
+      isRepeat: true,
+      resemblesOutage: true,
+      isLastAttempt: false
+    },
+    action: 'retry',
+    fault: 'unknown',
+    counting: 'no-confirmation',
+    explanation:
+      'The previous version works, but an earlier outage may have returned and ended just then, so the release gets another attempt.'
   },
   {
     name: 'regression-returned',

@@ -159,7 +159,7 @@ export type NodeFaults = {
   /** How far the node has come in finding out whose fault a symptom is. Other members wait for that. */
   readonly turn?: {
     readonly release: string
-    /** `failing`, `worse`, `waiting`, `testing`, `outage`, `works`, `retrying`, `passed` or `failed`. */
+    /** `failing`, `worse`, `waiting`, `testing`, `outage`, `works`, `retrying`, `retesting`, `passed` or `failed`. */
     readonly step: string
     /** In whole minutes. */
     readonly forMs: number

@@ -96,7 +96,8 @@ class GrossWorld extends World {
   failedAtCompletionMs = 0
   /** For how long each node has failed them. */
   readonly failingMs = new Map<Server, number>()
-  readonly rolledBack = new Set<Server>()
+  /** When each node first rolled back. */
+  readonly rolledBack = new Map<Server, number>()
   readonly #watchedUntilMs = new Map<Server, number>()
   readonly #statuses = new Map<Server, { atMs: number; report: StatusReport }>()
 
@@ -158,7 +159,8 @@ class GrossWorld extends World {
     const details = ['state', 'phase', 'result', 'reason', 'row'].map((name) => facts[name])
     this.log(`${server.name} ${event} ${details.filter(Boolean).join(' ')}`)
     const { nowMs } = this.network
-    if (event === 'edge' && facts['state'] === 'back') this.rolledBack.add(server)
+    if (event === 'edge' && facts['state'] === 'back')
+      this.rolledBack.set(server, this.rolledBack.get(server) ?? nowMs)
     if (event === 'edge' && facts['state'] === 'cutover')
       this.firstSwitchMs = Math.min(this.firstSwitchMs, nowMs)
     if (event === 'analysis' && ['passed', 'not-measured'].includes(String(facts['state'])))
@@ -221,7 +223,7 @@ async function followHistory(world: GrossWorld): Promise<void> {
   if (world.firstSwitchMs < Infinity) world.traffic = history.traffic
   if (world.fromMs === Infinity && online.every(({ runs }) => world.isNew(runs)))
     world.fromMs = network.nowMs + history.afterMs
-  const [tester] = rolledBack
+  const [tester] = rolledBack.keys()
   if (history.cause === 'lost tester' && tester?.node) await tester.stop(false)
 }
 
@@ -257,8 +259,13 @@ function findViolation(world: GrossWorld, stretches: Stretches): string | null {
   // In the watch, a node reads its counters once a minute.
   if (world.failedAtCompletionMs > 70 * SECOND && !isOpen)
     return 'the rollout completed while a member listed the failure'
-  if (cause === 'outage' || cause === 'flapping')
-    return rolledBack.size > 1 && !isOpen ? `an outage restarted ${rolledBack.size} nodes` : null
+  if (cause === 'outage' || cause === 'flapping') {
+    const outages = [...rolledBack.values()].map((atMs) =>
+      cause === 'outage' ? 0 : Math.floor((atMs - world.fromMs) / history.outageMs)
+    )
+    const isShared = new Set(outages).size < outages.length
+    return isShared && !isOpen ? 'one outage restarted several nodes' : null
+  }
   const all = [...stretches.values()]
   const firstMs = all.flatMap((times) => times.slice(0, 1))
   const repeatsMs = all.flatMap((times) => times.slice(1))

@@ -8,6 +8,7 @@ import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, type Analysis } from './analysis.ts'
 import { blameFor, blameSignalOf, isIgnored, type AnalysisContext } from './finding.ts'
 import { compareWithBaseline, isMeasurable } from './measuring.ts'
+import { resemblesOutage } from './gross-failure.ts'
 import { areMostWorse, noMembers } from './turns.ts'
 
 /** Whether the version that serves shows the regression; null while that is unknown. */
@@ -92,8 +93,11 @@ export function attribute(
     return recovery === 'recovered'
       ? judge(analysis, { oldVersion: 'fails', course: 'ended' }, context)
       : analysis
-  if (recovery !== null)
-    return judge(analysis, { oldVersion: recovery === 'recovered' ? 'works' : 'fails' }, context)
+  if (recovery !== null) {
+    const oldVersion = recovery === 'recovered' ? 'works' : 'fails'
+    const test = { oldVersion, resemblesOutage: resemblesOutage(analysis, settings) } as const
+    return judge(analysis, test, context)
+  }
   return analysis.elapsedMs < settings.periodMs
     ? analysis
     : judge(analysis, { oldVersion: 'unclear', course: 'lasting' }, context)

@@ -293,6 +293,24 @@ export function mayComeAndGo(analysis: Analysis, settings: AnalysisSettings): bo
   return (repeats?.onsetMs ?? null) !== null && hasReturnedAtAnotherAge(analysis, settings)
 }
 
+function hasBegunWell({ gross }: Analysis, { minWarmUpMs }: AnalysisSettings): boolean {
+  return (gross?.found?.onsetMs ?? 0) > minWarmUpMs
+}
+
+/** For how long the old version must then work. No attempt corrects a verdict, so that takes longer. */
+export function steadyMs(analysis: Analysis, settings: AnalysisSettings): number {
+  const isDeciding = analysis.confirmations > 0 && hasBegunWell(analysis, settings)
+  return isDeciding ? (2 * settings.periodMs) / 3 : settings.maxWarmUpMs
+}
+
+/** A release that is at fault fails from its start, or at the age at which it did before. */
+export function resemblesOutage(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const followsOutage = analysis.attempt > analysis.confirmations + 1
+  return (
+    followsOutage && hasBegunWell(analysis, settings) && hasReturnedAtAnotherAge(analysis, settings)
+  )
+}
+
 /**
  * Makes the gross failure of `before` the finding. If `judged`, which follows from the same window, has
  * already regressed in another check, that finding stays.

@@ -8,6 +8,7 @@ import {
   hasFreshFailures,
   isFailingGrossly,
   isGrossFailureDue,
+  recoveryWindows,
   withGrossFinding
 } from './gross-failure.ts'
 import { withOldVersion } from './question.ts'
@@ -38,8 +39,10 @@ export function answerGrossFailure(
   const context = withOldVersion(window.context, found, settings)
   if (goesBack(found, context)) {
     // An outage that comes and goes is older than its present failure.
-    const lastedMs = before.ageMs - (before.gross?.isUnsteady ? 0 : streak.onsetMs)
-    const symptom = { lastedMs, durationMs: window.durationMs }
+    const presentMs = before.ageMs - streak.onsetMs
+    const lastedMs = before.gross?.isUnsteady ? before.ageMs : presentMs
+    const maxResultAgeMs = presentMs - recoveryWindows.allRoutes * settings.windowMs
+    const symptom = { lastedMs, maxResultAgeMs, durationMs: window.durationMs }
     const { row, waiting } = awaitTest(before, symptom, context.members?.() ?? noMembers)
     if (row.action === 'wait') return waitingIf(true, waiting)
   }

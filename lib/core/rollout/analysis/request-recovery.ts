@@ -4,7 +4,7 @@ import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis, AnalysisWindow } from './analysis.ts'
 import { attribute, attributeWithoutRollback, type Recovery } from './attribution.ts'
 import type { AnalysisContext } from './finding.ts'
-import { leastTestWindows, mayComeAndGo, recoveryWindows } from './gross-failure.ts'
+import { leastTestWindows, mayComeAndGo, recoveryWindows, steadyMs } from './gross-failure.ts'
 import { addSamples, emptySample, type Sample } from './sample.ts'
 import { isClearlyBeyond, type Observation } from './sequential-test.ts'
 import { minBadRequests } from './signal.ts'
@@ -108,7 +108,8 @@ function checkRecovery(
     if (state === 'regressed' || !mayComeAndGo(analysis, settings)) return [checked, 'recovered']
     // Users are safe meanwhile, so the check can outlast a pause of the outage.
     const sinceMs = analysis.gross?.worksSinceMs ?? analysis.elapsedMs - windows * settings.windowMs
-    const isSteady = analysis.elapsedMs - sinceMs >= settings.maxWarmUpMs - settings.windowMs / 2
+    const isSteady =
+      analysis.elapsedMs - sinceMs >= steadyMs(analysis, settings) - settings.windowMs / 2
     return isSteady ? [checked, 'recovered'] : [workingSince(sinceMs, checked), null]
   }
   if (windows < recoveryWindows.usual) return pending

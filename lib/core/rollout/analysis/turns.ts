@@ -12,6 +12,7 @@ import { isFailingGrossly } from './gross-failure.ts'
  * - `waiting`: the node wants to test the old version, and waits for its turn.
  * - `testing`, then `outage` or `works`: that test, and its result.
  * - `retrying`, then `passed` or `failed`: the second attempt, and its result.
+ * - `retesting`: that attempt has failed too, and the old version has yet to show whether it works.
  */
 export type Step =
   | 'failing'
@@ -21,6 +22,7 @@ export type Step =
   | 'outage'
   | 'works'
   | 'retrying'
+  | 'retesting'
   | 'passed'
   | 'failed'
 
@@ -52,7 +54,7 @@ const times = {
   /** The same for the result of a second attempt, which is not renewed. */
   resultMs: 15 * MINUTE,
   /** The same for a second attempt that does not begin, or whose test of the old version does not end. */
-  startMs: 7 * MINUTE,
+  startMs: 12 * MINUTE,
   /** One member may be wrong about an outage, so after this time a second one tests too. */
   oneWitnessMs: 10 * MINUTE,
   /** The longest waits for a test, whatever members claim: with invites, and in an open network. */
@@ -99,19 +101,22 @@ function stepInTest(
   if (state === 'failed') return confirmations > 1 ? 'failed' : null
   if (question !== null) return analysis.gross?.found ? 'failing' : null
   if (state === 'inconclusive') return null
+  const hasWorked = (analysis.gross?.worksSinceMs ?? null) !== null
+  if (confirmations > 0 && state === 'verifying' && !hasWorked) return 'retesting'
   if (confirmations > 0) return state === 'retrying' && !isRetryDue ? 'works' : 'retrying'
   // While both versions fail, the node may try them in turn.
   if (state === 'measuring' && attempt === 1) return isFailing ? 'failing' : null
   if (state === 'measuring') return isFailing || ageMs < 2 * settings.windowMs ? 'outage' : null
   // Members that still fail need not wait for the end of a long test.
-  if (state !== 'retrying' && (analysis.gross?.worksSinceMs ?? null) !== null) return 'works'
+  if (state !== 'retrying' && hasWorked) return 'works'
   return attempt > 1 || state === 'outage' || state === 'retrying' ? 'outage' : 'testing'
 }
 
 function isHeard({ step, stepMs, ageMs, runsRelease }: OtherMember, checkMs = 0): boolean {
   if (step === 'passed' || step === 'failed' || step === '') return ageMs < times.resultMs
   if (step === 'testing') return Math.max(0, stepMs - checkMs) + ageMs < times.silentMs
-  return ageMs < times.silentMs && (step !== 'retrying' || runsRelease || stepMs < times.startMs)
+  const isRetry = step === 'retrying' || step === 'retesting'
+  return ageMs < times.silentMs && (!isRetry || runsRelease || stepMs < times.startMs)
 }
 
 /** Whether a reading is worse on most of the other members that run the release. */
@@ -124,6 +129,8 @@ export function areMostWorse({ others, isOpenNetwork }: Members): boolean {
 interface Symptom {
   /** Its age. */
   readonly lastedMs: number
+  /** The oldest result of a test that can be about this symptom, and not about an earlier outage. */
+  readonly maxResultAgeMs?: number
   /** The length of the window. */
   readonly durationMs: number
   /**
@@ -139,7 +146,7 @@ interface Symptom {
  */
 export function awaitTest(
   analysis: Analysis,
-  { lastedMs, durationMs, checkMs }: Symptom,
+  { lastedMs, maxResultAgeMs = Infinity, durationMs, checkMs }: Symptom,
   { others, isOpenNetwork }: Members
 ): { readonly row: TurnRow; readonly waiting: Analysis } {
   const waitedMs = analysis.waitedMs === null ? 0 : analysis.waitedMs + durationMs
@@ -149,6 +156,11 @@ export function awaitTest(
     !isTester || (step === 'outage' && !runsRelease && checkMs === undefined)
   const heard = others.filter((one) => counts(one) && isHeard(one, checkMs))
   const has = (step: Step): boolean => heard.some((one) => one.step === step)
+  const hasWorked = (step: Step): boolean =>
+    heard.some((one) => one.step === step && one.stepMs + one.ageMs <= maxResultAgeMs)
+  const isRetesting = heard.some(
+    (one) => one.step === 'retesting' && isHeard({ ...one, step: 'testing' }, checkMs)
+  )
   // An outage from before the symptom is that member's own.
   const witnesses = heard.filter(
     ({ step, stepMs }) => step === 'outage' && stepMs <= lastedMs + times.silentMs
@@ -157,10 +169,10 @@ export function awaitTest(
     witnesses.length > (waitedMs < times.oneWitnessMs || checkMs !== undefined ? 0 : 1)
   const found: readonly [TurnFacts['others'], boolean][] = [
     ['failed', has('failed') && !isOpenNetwork],
-    ['retrying', has('retrying') && !isOpenNetwork],
-    ['works', has('works') && !isOpenNetwork],
+    ['retrying', hasWorked('retrying') && !isOpenNetwork],
+    ['works', hasWorked('works') && !isOpenNetwork],
     ['outage', isOutage && !isOpenNetwork],
-    ['testing', has('testing')],
+    ['testing', has('testing') || isRetesting],
     ['ahead', heard.some(({ step, isAhead }) => step === 'waiting' && isAhead)],
     ['behind', heard.some(({ runsRelease }) => runsRelease)]
   ]
@@ -186,7 +198,7 @@ export function awaitSecondAttempt(
   const found: readonly [TurnFacts['others'], boolean][] = [
     ['failed', has('failed')],
     ['passed', has('passed')],
-    ['retrying', has('retrying')],
+    ['retrying', has('retrying') || has('retesting')],
     ['ahead', heard.some(({ step, isAhead }) => step === 'works' && isAhead)],
     ['behind', has('works') || has('testing')]
   ]

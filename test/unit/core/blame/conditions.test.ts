@@ -117,6 +117,10 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ hasWorkedNowhere: false }, 'second-attempt'],
     [{ isFirstAttempt: false }, 'second-attempt']
   ],
+  'outage-may-have-returned': [
+    [{ resemblesOutage: false }, 'regression-returned'],
+    [{ isLastAttempt: true }, 'regression-returned']
+  ],
   'cut-off-returned': [[{ signal: 'process' }, 'regression-returned']],
   'cut-off-again': [[{ wasCutOffOnBoth: false }, 'peers-lost']],
   'cut-off-with-mirror': [[{ hasMirror: false }, 'peers-lost']],

@@ -11,7 +11,7 @@ const permitted: Readonly<Record<string, string>> = {
   'both-fail': 'verify-never-passed never-attributed attempt-after-outage',
   'outage-at-every-attempt': 'never-attributed',
   'attempt-after-boot': `only-new-fails regression-returned second-attempt cut-off-returned
-    variables-failed-twice`,
+    variables-failed-twice outage-may-have-returned`,
   'no-test-after-boot': `first-install-failed no-way-to-test brief-crashes-without-rollback
     fails-without-rollback`,
   'first-install-failed': 'no-way-to-test brief-crashes-without-rollback fails-without-rollback',
@@ -98,7 +98,8 @@ const permitted: Readonly<Record<string, string>> = {
     standstill-on-both empty-queue old-bug incident-before-release migration-or-outage both-fail
     readings-changed change-before-release change-after-widening outage-at-every-attempt
     verify-never-passed never-attributed attempt-after-outage cut-off-returned
-    variables-failed-twice variables-not-retried cut-off-on-both readings-worse-on-most`,
+    variables-failed-twice variables-not-retried cut-off-on-both readings-worse-on-most
+    outage-may-have-returned`,
   'variables-refused': `attempt-after-boot regression-returned only-new-fails second-attempt
     variables-failed-twice`,
   'only-new-fails': 'second-attempt',
@@ -117,6 +118,7 @@ const permitted: Readonly<Record<string, string>> = {
   'awaits-tester': 'tester',
   'chooses-tester': 'tester',
   'second-attempt-failed-elsewhere': 'awaits-second-attempt',
+  'outage-may-have-returned': 'regression-returned',
   'cut-off-returned': 'regression-returned',
   'regression-returned': 'variables-failed-twice',
   'second-attempt': 'variables-failed-twice',
