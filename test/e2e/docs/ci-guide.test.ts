@@ -149,7 +149,7 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
   const halted = await runner.run(...release, ...loopback, '--timeout', '2m')
   t.is(halted.exit, 17)
   // The first attempt has its own lines, before the halt.
-  const [, atHalt = ''] = halted.stdout.split('needs a person: it failed on ')
+  const [, atHalt = ''] = halted.stdout.split('3 needs a person: ')
   t.ok(/failed.*exit status 7/.test(halted.stdout) && atHalt.includes('was halted'), halted.stdout)
   t.ok((atHalt.match(/exit status 7/g) ?? []).length <= 1, atHalt)
   t.absent(halted.stdout.includes('no problems are reported'), halted.stdout)

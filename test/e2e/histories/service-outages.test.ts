@@ -153,6 +153,10 @@ test('a reboot does not hide what the release command has broken', slow, async (
     t.is((await playIncident(drawIncidentHistory(seed))).violation, null)
 })
 
+test('a route that only an unproven release had does not block its rollback', slow, async (t) => {
+  t.is((await playIncident(drawIncidentHistory(94))).violation, null)
+})
+
 test('a canary does not stay on a broken old version for the sake of another', slow, async (t) => {
   for (const seed of [79, 269, 505, 727])
     t.is((await playIncident(drawIncidentHistory(seed))).violation, null)

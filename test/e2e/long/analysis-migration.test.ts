@@ -9,7 +9,7 @@ const kinds = { rows: { is: 'durable' } }
 const writes = (result: object) => ['sh', '-c', `echo '${JSON.stringify(result)}' >"$OTA_RESULT"`]
 const check = (schema: number) => ({ run: writes({ schema, kinds: { rows: { count: 0 } } }) })
 
-/** Publishes a release that migrates the state and fails half of its requests. */
+/** Publishes a release that migrates the state and fails some requests, too few for a gross failure. */
 async function stopMigratedRelease(t: TestContext, state: object, migrate: object) {
   const firstOta = { handover, state: { class: 'snapshot', schema: 1, kinds }, check: check(1) }
   const node = await startMeasuredNode(t, { firstOta })
@@ -19,7 +19,7 @@ async function stopMigratedRelease(t: TestContext, state: object, migrate: objec
     check: check(2),
     migrate: { run: writes({ schema: 2 }), ...migrate }
   }
-  const release = await node.release({ errorShare: 0.5, ota }, {}, 'stateful')
+  const release = await node.release({ errorShare: 0.3, ota }, {}, 'stateful')
   const phase = () => phaseOf(node.member, release) ?? ''
   await node.waitFor('the end', () => ['halted', 'stalled', 'completed'].includes(phase()))
   return { ...node, phase: phase() }

@@ -54,7 +54,9 @@ export function playMeasuredOutage(seed: number): string | null {
     .serve(healthy, 6 * MINUTE, false)
     .upgrade(precedent)
   let [isNew, switchedMs] = [true, 0]
-  for (let nowMs = 0; nowMs < fromMs + forMs + 70 * MINUTE; nowMs = switchedMs + node.nowMs) {
+  // A second attempt lasts a tenth longer than the first.
+  const endMs = fromMs + forMs + Math.max(70 * MINUTE, 1.1 * (fromMs + forMs) + 5 * MINUTE)
+  for (let nowMs = 0; nowMs < endMs; nowMs = switchedMs + node.nowMs) {
     const { state } = node.analysis
     const isOver = nowMs > fromMs + forMs + 2 * MINUTE
     if (isOver && hasPassed(node.analysis) && node.view.hold === null) return null

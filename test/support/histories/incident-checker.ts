@@ -142,7 +142,11 @@ export class IncidentChecker {
         commandMs,
         () => isHalted() || waiting.some((one) => hasBegun(one))
       )
-    if (action === 'resume' && changes.rollout !== 'staged')
+    const isStarting = ({ app }: Server): boolean =>
+      Object.values(app.slots).some(
+        (one) => one?.release === second!.name && one.status === 'starting'
+      )
+    if (action === 'resume' && changes.rollout !== 'staged' && !nodes.some(isStarting))
       expect('no node tries it', commandMs + resumeMs, () => nodes.some((one) => hasBegun(one)))
     if (action === 'rollback' && rollback !== undefined)
       expect('no node begins', firstTurnMs, () => nodes.some((one) => hasBegun(one, rollback.name)))

@@ -125,17 +125,24 @@ export function baselineOf(history: History, release: string): Sample {
   return surveyOf(history, release).present
 }
 
-/**
- * The baseline for a rollback. `earlier` is the history of the files that it returns to. A route that
- * they did not serve then counts as broken, so that no signal judges it.
- */
-export function withoutLaterRoutes(rejected: Sample, earlier: readonly Sample[]): Sample {
+/** For a rollback, the routes that its files did not serve when they last ran, as `earlier` shows. */
+function isLaterRoute(earlier: readonly Sample[]): (name: string) => boolean {
   const old = earlier.reduce(addSamples, emptySample)
-  if (old.requests < minRequests || !hasRoutes(old)) return rejected
+  const isKnown = old.requests >= minRequests && hasRoutes(old)
+  return (name) => isKnown && isUserRoute(name) && (old.routes.get(name)?.successes ?? 0) === 0
+}
+
+/** The baseline for a rollback. A later route counts as broken, so that no signal judges it. */
+export function withLaterRoutesBroken(rejected: Sample, earlier: readonly Sample[]): Sample {
+  const isLater = isLaterRoute(earlier)
   const routes = [...rejected.routes].map(([name, counts]) => {
-    const isLater = isUserRoute(name) && (old.routes.get(name)?.successes ?? 0) === 0
     const failures = Math.max(minRequests, requestsOf(counts))
-    return [name, isLater ? { ...emptyRoute, failures } : counts] as const
+    return [name, isLater(name) ? { ...emptyRoute, failures } : counts] as const
   })
   return { ...rejected, routes: new Map(routes) }
+}
+
+export function withoutLaterRoutes(rejected: Sample, earlier: readonly Sample[]): Sample {
+  const isLater = isLaterRoute(earlier)
+  return { ...rejected, routes: new Map([...rejected.routes].filter(([name]) => !isLater(name))) }
 }

@@ -33,7 +33,13 @@ import {
   judge,
   withFirstAnswer
 } from './attribution.ts'
-import { recordSample, samplesOf, surveyOf, withoutLaterRoutes } from './baseline.ts'
+import {
+  recordSample,
+  samplesOf,
+  surveyOf,
+  withLaterRoutesBroken,
+  withoutLaterRoutes
+} from './baseline.ts'
 import { noCoverage, withCoverage } from './coverage.ts'
 import {
   beginDeclared,
@@ -210,7 +216,7 @@ function beginAttempt(
       ? isOutdated && then.risen.has(route)
       : isOutdated || (isKept && then.risen.has(route)) || route === unmatchedRoute
   )
-  const baseline = withoutLaterRoutes(current, earlier)
+  const baseline = withLaterRoutesBroken(current, earlier)
   const resources = beginResourceCheck(past.usage, reference, settings)
   const worked = samplesOf(past.activities, reference)
   const isUnmeasured = userOutcomes(then.usual).good < minRequests
@@ -229,7 +235,7 @@ function beginAttempt(
     replaced: replacedVersion(
       canary,
       upgrade.previous,
-      { before: now.present, usual: then.lasting },
+      { before: withoutLaterRoutes(now.present, earlier), usual: then.lasting },
       proven
     ),
     resources,
