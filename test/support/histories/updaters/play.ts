@@ -98,6 +98,12 @@ class UpdaterHistory {
     hub.isOnline = true
     for (const version of hub.versions)
       if (version.quality !== 'good' && !version.isAborted) await hub.abort(version)
+    // A pause holds even for an app that crashes before it can offer to resume. Only an installer helps there.
+    for (const one of installations) {
+      const bundled = hub.versions.find(({ label }) => label === one.installers.at(-1))
+      if (one.pausedAt !== null && bundled?.quality === 'throws at start')
+        one.reinstall(hub.versions[0]!)
+    }
     await audience.pass(4 * DAY)
     const stuck = installations.findIndex(({ runs }) => runs === undefined || runs.isAborted)
     if (stuck >= 0) throw new Error(`installation ${stuck} still runs an aborted version`)
