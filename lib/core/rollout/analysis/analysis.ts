@@ -1,5 +1,5 @@
 /** The state of one node's canary analysis of one release. */
-import type { Attempts } from '../../blame/attempts.ts'
+import { isLastAttempt, type Attempts } from '../../blame/attempts.ts'
 import type { DeclaredChecks } from './declared/checks.ts'
 import type { OutputCheck } from './error-output.ts'
 import type { ActivityCheck } from './idle-workers.ts'
@@ -188,9 +188,13 @@ export const endedChecks = { resources: null, outputs: [], activity: null, quest
 
 /** Ends every comparison. The caller keeps the one that the check of the old version needs. */
 export function regress(analysis: Analysis, signal: string): Analysis {
+  // The second attempt has passed the check that failed the first, so a finding of another check repeats nothing.
+  const { repeats, confirmations } = analysis
+  const isNew = hasPassed(analysis) && repeats !== null && repeats.signal !== signal
   return {
     ...enter(analysis, 'regressed'),
     ...endedChecks,
+    confirmations: isNew && !isLastAttempt(analysis) ? 0 : confirmations,
     signal,
     route: null,
     method: 'baseline'

@@ -38,10 +38,15 @@ export class Operator {
     const { wishes } = this.host
     const flags = `${options.now ? ' --now' : ''}${options.skipWindow ? ' --skip-window' : ''}`
     await this.run(`apply ${release.seq}${flags}`, async (node) => {
-      await node.apply(release.name, options)
+      // The release can start before the command returns.
+      const isFirst = options.now && !wishes.appliedNow.has(release)
+      if (isFirst) wishes.appliedNow.add(release)
+      await node.apply(release.name, options).catch((error: unknown) => {
+        if (isFirst) wishes.appliedNow.delete(release)
+        throw error
+      })
       wishes.applied.add(release)
       if (options.skipWindow) wishes.skipsWindow.add(release)
-      if (options.now) wishes.appliedNow.add(release)
       if (options.now) wishes.rejected.delete(release)
     })
   }

@@ -27,6 +27,19 @@ test('a regression that outlasts the warm-up is confirmed by a short second atte
   t.is(retried(slow).serve(clean).view.state, 'passed')
 })
 
+test('after the second attempt has passed, only the same signal fails the release at once', (t) => {
+  const later = (fault: typeof clean) =>
+    retried(failing)
+      .serve(clean)
+      .serve(fault, 30 * MINUTE)
+      .rollBack()
+      .serve(clean)
+  t.is(later(failing).view.state, 'failed')
+  const node = later(serving(400))
+  t.is(node.view.state, 'retrying')
+  t.is(node.upgrade().serve(serving(400)).rollBack().serve(clean).view.state, 'failed')
+})
+
 test('otherwise the second attempt may take as long to warm up as the first', (t) => {
   const slowOld = upgraded()
     .serve(slow)
