@@ -154,7 +154,7 @@ export class Simulation {
     if (end.ending === 'completed') {
       // Nodes that still watch the release, or retry it, can halt the rollout after its completion.
       const watchedMs = end.endedMs + lateHaltMs
-      while (main.ending === 'completed' && this.#fleet.isAnalysing && scheduler.step(watchedMs));
+      while (main.ending === 'completed' && this.#mayHaltLate && scheduler.step(watchedMs));
       if (main.ending !== 'completed') end = this.#windDown()
     }
     const { ending, endedMs, restMs, exposed, failed } = end
@@ -175,6 +175,12 @@ export class Simulation {
       moments: this.#snapshots,
       curve: this.#curve.points
     }
+  }
+
+  /** Whether a node still analyses the release, a report is on its way, or a halt is pending. */
+  get #mayHaltLate(): boolean {
+    const { outbox, run } = this.#topology.main
+    return this.#fleet.isAnalysing || outbox.length > 0 || typeof run?.crossedMs === 'number'
   }
 
   /** Whether a block has lasted for so long that no further result will end it. */

@@ -83,3 +83,12 @@ test('an outage after the rollout restarts one node', longTimeout, (t) => {
   const count = (state: string): number => states.filter((one) => one === state).length
   t.alike([count('passed'), count('regressed'), count('outage'), count('retrying')], [8, 1, 1, 1])
 })
+
+test('a rehearsal reports the halt that follows the last failure', longTimeout, (t) => {
+  const effect = { tag: 'workload', name: 'late-errors' } as const
+  // In these runs, all nodes end their analysis within seconds of each other.
+  for (const seed of [100_015, 100_018, 100_021, 100_068]) {
+    const { ending, upgraded } = createSimulation({ ...base, seed, effect }).run()
+    t.alike([ending, upgraded], ['halted', 0], `seed ${seed}`)
+  }
+})
