@@ -86,9 +86,10 @@ test('an outage after the rollout restarts one node', longTimeout, (t) => {
 
 test('a rehearsal reports the halt that follows the last failure', longTimeout, (t) => {
   const effect = { tag: 'workload', name: 'late-errors' } as const
+  const policy = planWith({})
   // In these runs, all nodes end their analysis within seconds of each other.
   for (const seed of [100_015, 100_018, 100_021, 100_068]) {
-    const { ending, upgraded } = createSimulation({ ...base, seed, effect }).run()
+    const { ending, upgraded } = createSimulation({ ...base, seed, policy, effect }).run()
     t.alike([ending, upgraded], ['halted', 0], `seed ${seed}`)
   }
 })
