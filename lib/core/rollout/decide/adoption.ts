@@ -237,8 +237,8 @@ function acceptsVerdict(
   if (rules.isIntermittent && intermittentProgress(input, facts).phase === verdict)
     return isPast || run?.phase === 'ended'
   const voters = finalVerdictsOf(input, facts)[verdict]
-  // A mirror carries neither a census nor reports.
-  const isMirrored = isAtMirror(input, run)
+  // A mirror carries neither a census nor reports. Members' verdicts count even if the node has lost its peers during the rollout.
+  const isMirrored = isAtMirror(input, networkRules(input.pool).trustsReports ? null : run)
   const nodes = Math.min(
     stagePlan.nodes,
     isMirrored ? Infinity : input.pool.census(input.nowMs).nodes

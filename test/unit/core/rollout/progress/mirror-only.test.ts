@@ -1,7 +1,7 @@
 /** A node with a mirror and no peer never goes before the fleet, and never waits for ever. */
 import test from 'brittle'
 import { alloc, equal, fromHex, toHex, type Bytes } from '../../../../../lib/core/base/bytes.ts'
-import { HOUR, MINUTE } from '../../../../../lib/core/base/units.ts'
+import { HOUR, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
 import { isVerdict } from '../../../../../lib/core/evidence/durable-records.ts'
 import { Pool } from '../../../../../lib/core/evidence/pool.ts'
 import type { Release } from '../../../../../lib/core/records/authority/release.ts'
@@ -23,6 +23,8 @@ import { idOf } from '../../../../support/core/statements.ts'
 class MirroredFleet extends SimulatedFleet {
   readonly mirrored: SimulatedNode[] = []
   readonly bad: Set<string>
+  /** While true, the mirror nodes hear the others. */
+  havePeers = false
   readonly #pools = new Map<SimulatedNode, Pool>()
   #seq = 1
 
@@ -42,7 +44,7 @@ class MirroredFleet extends SimulatedFleet {
   override inputOf(node: SimulatedNode): DecideInput {
     const input = super.inputOf(node)
     const pool = this.#pools.get(node)
-    if (pool === undefined) return input
+    if (pool === undefined || this.havePeers) return input
     const network = { ...input.network, peers: 0, settledSince: () => false }
     return { ...input, pool, network }
   }
@@ -103,6 +105,29 @@ test('mirror nodes follow what the fleet has completed, and nothing else', (t) =
       [0, reporting + 2],
       `${reporting} of ${planned}`
     )
+  }
+})
+
+test('a node that loses its peers during a rollout follows the mirror', (t) => {
+  for (const isBad of [false, true]) {
+    const fleet = new MirroredFleet(3, 1)
+    const node = fleet.mirrored[0]!
+    Object.assign(node.self, { member: false })
+    fleet.havePeers = true
+    const begun = fleet.publish(3)
+    if (isBad) fleet.bad.add(toHex(begun))
+    while (node.memory.runs[toHex(begun)]?.phase !== 'filling') fleet.run(SECOND)
+    fleet.havePeers = false
+    fleet.run(HOUR)
+    t.is(fleet.tried(begun), 0, 'the mirror is not updated')
+    fleet.exportMirror()
+    fleet.run(HOUR)
+    t.is(fleet.tried(begun), isBad ? 0 : 1)
+    const next = fleet.publish(3)
+    fleet.run(HOUR)
+    fleet.exportMirror()
+    fleet.run(HOUR)
+    t.is(fleet.running(next), 4, 'it also gets the next release')
   }
 })
 
