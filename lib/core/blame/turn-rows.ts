@@ -35,6 +35,9 @@ export interface TurnRow extends Row<TurnFacts, 'test-previous' | 'retry' | 'rol
   readonly fault: Fault
 }
 
+/** The only wait for a test in which no other member comes first. */
+export const choosingRow = 'chooses-tester'
+
 export const turnRows: readonly TurnRow[] = [
   {
     name: 'old-version-works-elsewhere',
@@ -61,7 +64,7 @@ export const turnRows: readonly TurnRow[] = [
       'Another member has the same failure and tests the previous version first, so this node waits for the result.'
   },
   {
-    name: 'chooses-tester',
+    name: choosingRow,
     when: { wants: 'test', others: 'behind', hasAnnounced: false },
     action: 'wait',
     fault: 'unknown',

@@ -131,9 +131,10 @@ export class SimulatedAnalysis {
     let [nowMs, switchedMs] = [startMs, startMs]
     for (let i = 0; i < windowsMax && attempt !== null; i++) {
       this.#attempt = attempt
-      // No signer answers in the model.
-      if (asksAboutRegression(attempt.analysis)) return
-      const { state } = attempt.analysis
+      // No signer answers in the model. The node keeps the release, whose failure may end by itself.
+      const isAsking = asksAboutRegression(attempt.analysis)
+      if (isAsking && (attempt.analysis.question?.ageMs ?? 0) > settings.extendedMs) return
+      const state = isAsking ? 'measuring' : attempt.analysis.state
       const step = stepOf(attempt.analysis, settings, false)
       if (step === 'works' && state === 'retrying')
         return yield* this.#awaitTurn(attempt, nowMs, membersAt)

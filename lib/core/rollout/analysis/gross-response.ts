@@ -1,4 +1,5 @@
 /** Acts on a gross failure once it has lasted, and once it is this node's turn. */
+import { choosingRow } from '../../blame/turn-rows.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { hasPassed, type Analysis } from './analysis.ts'
 import { withFirstAnswer } from './attribution.ts'
@@ -11,6 +12,7 @@ import {
   recoveryWindows,
   withGrossFinding
 } from './gross-failure.ts'
+import { compareWithBaseline } from './measuring.ts'
 import { withOldVersion } from './question.ts'
 import { awaitTest, noMembers } from './turns.ts'
 
@@ -33,7 +35,7 @@ export function answerGrossFailure(
     return before
   if (streak === null || !(judged.state === 'regressed' || isGrossFailureDue(before, settings))) {
     if (!before.gross?.isWaiting) return withEndOfWatch(judged, settings)
-    return isFailingGrossly(before, settings) ? before : waitingIf(false, before)
+    return isFailingGrossly(before, settings) ? before : endWait(before, window.context, settings)
   }
   const found = waitingIf(false, withGrossFinding(before, judged))
   const context = withOldVersion(window.context, found, settings)
@@ -47,6 +49,18 @@ export function answerGrossFailure(
     if (row.action === 'wait') return waitingIf(true, waiting)
   }
   return withFirstAnswer(found, context)
+}
+
+/**
+ * The failure has ended during the wait. If another member answers for it, the measurement begins
+ * again: the windows before the wait would make it look worse for an hour.
+ */
+function endWait(before: Analysis, context: AnalysisContext, settings: AnalysisSettings): Analysis {
+  const analysis = waitingIf(false, before)
+  const hasTester = before.decidedBy !== choosingRow && context.members?.().isOpenNetwork === false
+  return hasTester && before.state === 'measuring'
+    ? compareWithBaseline(analysis, settings)
+    : analysis
 }
 
 function waitingIf(isWaiting: boolean, analysis: Analysis): Analysis {

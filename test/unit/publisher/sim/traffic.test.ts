@@ -93,3 +93,16 @@ test('a rehearsal reports the halt that follows the last failure', longTimeout, 
     t.alike([ending, upgraded], ['halted', 0], `seed ${seed}`)
   }
 })
+
+test('a rehearsal completes a good release whose canaries meet an outage', longTimeout, (t) => {
+  // In the first run they wait for a tester. In the second they ask, since the old version is no better.
+  for (const [name, nodes, seed] of [
+    ['cold-errors', 60, 100_013],
+    ['fix-route', 100, 100_017]
+  ] as const) {
+    const { policy } = readPolicyFile({}, { nodes })
+    const effect = { tag: 'workload', name } as const
+    const run = createSimulation({ seed, nodes, policy, effect, requestRate: 10 }).run()
+    t.is(run.ending, 'completed', name)
+  }
+})

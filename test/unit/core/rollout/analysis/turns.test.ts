@@ -53,6 +53,37 @@ test('a node whose failure ends while it waits neither rolls back nor starts aga
   t.alike([state, attempt, waitedMs], ['passed', 1, null])
 })
 
+/** A canary that has warmed up, and is still measuring when every request fails for `outageMs`. */
+function canaryAfter(outageMs: number, members: Members): AnalysedNode {
+  const node = new AnalysedNode({ isPaced: true }).serve(site(0), 20 * MINUTE, false)
+  node.context = { members: () => members }
+  return node
+    .upgrade()
+    .serve(site(0), 110 * SECOND)
+    .serve(site(100), outageMs)
+}
+
+test('a canary measures afresh after an outage that another member has tested', (t) => {
+  for (const step of ['outage', 'testing']) {
+    const waited = () => canaryAfter(100 * SECOND, membersOf([{ step }]))
+    t.not(waited().analysis.waitedMs, null)
+    const { state, attempt } = waited().serve(site(0), 5 * MINUTE).analysis
+    t.alike([state, attempt], ['passed', 1], step)
+    t.is(waited().serve(site(10), 10 * MINUTE).analysis.state, 'regressed', 'a bad release')
+  }
+})
+
+test('a canary keeps the failures that no trusted member tests', (t) => {
+  for (const [ms, members] of [
+    [80 * SECOND, membersOf([{ step: 'waiting' }])],
+    [100 * SECOND, membersOf([{ step: 'testing' }], true)]
+  ] as const) {
+    const node = canaryAfter(ms, members)
+    t.not(node.analysis.waitedMs, null)
+    t.not(node.serve(site(0), 5 * MINUTE).analysis.state, 'passed')
+  }
+})
+
 test("one member makes the second attempt, and only a member's failure is adopted", (t) => {
   const { analysis } = passedNode(membersOf([])).serve(site(100)).rollBack().serve(site(0))
   const action = (members: Members, waitedMs = MINUTE): string =>
