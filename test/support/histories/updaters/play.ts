@@ -1,11 +1,12 @@
 /**
  * A random history of updaters that run briefly and are killed at any point. The rules use none of
  * the rollout code: an installation always starts, goes back only from a version that is bad, was
- * stopped or that its own faults have failed, and after the last fault reaches the release in
+ * stopped, that its own faults have failed or whose installer was replaced, and after the last fault reaches the release in
  * service. It never starts a release whose requirement it lacks, and no start waits after a quit.
  * Second starts, runs as root and pauses fail no good release. A pause has no traffic, and a skipped
  * release starts only if it is required.
  */
+import { cached } from '../../../../lib/core/base/once.ts'
 import { DAY, HOUR } from '../../../../lib/core/base/units.ts'
 import { isLowerVersion } from '../../../../lib/core/base/version-order.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
@@ -65,6 +66,8 @@ class UpdaterHistory {
   readonly #interrupted = new Map<Installation, readonly Version[]>()
   /** The installations whose last run a signal has ended, on a disk with room. */
   readonly #hasQuit = new Set<Installation>()
+  /** The versions that an installation has run from a download, and not from its installer. */
+  readonly #downloaded = new Map<Installation, Set<Version>>()
   #faults: RunFaults = {}
 
   readonly #hasCalls: boolean
@@ -100,8 +103,8 @@ class UpdaterHistory {
       if (version.quality !== 'good' && !version.isAborted) await hub.abort(version)
     // A pause holds even for an app that crashes before it can offer to resume. Only an installer helps there.
     for (const one of installations) {
-      const bundled = hub.versions.find(({ label }) => label === one.installers.at(-1))
-      if (one.pausedAt !== null && bundled?.quality === 'throws at start')
+      const { quality } = hub.versions.find(({ label }) => label === one.installers.at(-1))!
+      if (one.pausedAt !== null && quality !== 'good' && quality !== 'errors')
         one.reinstall(hub.versions[0]!)
     }
     await audience.pass(4 * DAY)
@@ -227,11 +230,17 @@ class UpdaterHistory {
     const [before, now] = [installation.started.at(-2), installation.runs]
     const { isOnline, isFull } = installation
     const notes = `${isOnline ? '' : ', offline'}${isFull ? ', full' : ''}`
-    this.#log(`${installations.indexOf(installation)} runs ${now?.label}${notes}`)
+    const bundled = `bundled ${installation.installers.at(-1)}`
+    this.#log(`${installations.indexOf(installation)} runs ${now?.label}, ${bundled}${notes}`)
     if (this.#hasActs) this.#log(`  ${JSON.stringify(this.#faults)}`)
     this.#checkStart(installation)
     this.#checkChoices(installation)
-    if (before === undefined || now === undefined) return
+    if (now === undefined) return
+    const downloaded = cached(this.#downloaded, installation, () => new Set<Version>())
+    if (now.label !== installation.installers.at(-1)) downloaded.add(now)
+    if (before === undefined) return
+    // The files of a bundled version go with its installer.
+    if (!downloaded.has(before) && before.label !== installation.installers.at(-1)) return
     if (hub.versions.indexOf(now) >= hub.versions.indexOf(before)) return
     if (!this.#mayLeave(installation, before))
       throw new Error(`it went back from ${before.label} to ${now.label} without a cause`)
