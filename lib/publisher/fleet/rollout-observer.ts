@@ -1,3 +1,4 @@
+import { isCheckedRollback } from '../../core/records/authority/pace-extension.ts'
 import { alloc, equal, toHex } from '../../core/base/bytes.ts'
 import type { Authority } from '../../core/authority/authority.ts'
 import type {
@@ -265,6 +266,7 @@ export class RolloutObserver {
       release: toZ32(id),
       label: label || toShortZ32(id),
       isFirst: isFirstInstall({ trustState, pool, nowMs }, facts),
+      isRollback: isCheckedRollback(policy),
       peers: list.peers,
       isRefused: list.isRefused,
       rivals: conflictingReleases(trustState, release).map(

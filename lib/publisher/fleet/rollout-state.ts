@@ -30,6 +30,7 @@ export interface ObservedRollout {
   readonly release: string
   readonly label: string
   readonly isFirst: boolean
+  readonly isRollback?: boolean
   readonly peers: number
   readonly isRefused?: true | undefined
   /** The labels of other releases with its number. */

@@ -96,7 +96,7 @@ function isUnhealthy({ state, faults: { app } = {} }: ObservedRollout['nodes'][n
 
 /** What has not been checked on the nodes that run the release. */
 function describeCaveats(rollout: ObservedRollout, state: RolloutState): readonly string[] {
-  const { nodes, release, isFirst } = rollout
+  const { nodes, release, isFirst, isRollback } = rollout
   const upgraded = nodes.filter((node) => node.release === release)
   const describe = (code: string): readonly string[] => {
     const [first, ...others] = upgraded.filter((node) => node.reason?.code === code)
@@ -113,7 +113,7 @@ function describeCaveats(rollout: ObservedRollout, state: RolloutState): readonl
     analysisCodes.gaps
   ]
   const undecided =
-    isOver && !isFirst ? undecidedMembers(nodes, release).map(({ name }) => name) : []
+    isOver && !isFirst ? undecidedMembers(nodes, release, isRollback).map(({ name }) => name) : []
   return [
     ...(isUntested ? ['no peer has tested it'] : []),
     ...codes.flatMap(describe),

@@ -7,11 +7,15 @@ import type { NodeRow } from './types.ts'
 const recentFailureMs = 3 * MINUTE
 
 /** Any of them can still halt the rollout, even if it has completed without them. */
-export function undecidedMembers(nodes: readonly NodeRow[], release: string): readonly NodeRow[] {
-  return nodes.filter((node) => node.member && isDeciding(node, release))
+export function undecidedMembers(
+  nodes: readonly NodeRow[],
+  release: string,
+  isRollback = false
+): readonly NodeRow[] {
+  return nodes.filter((node) => node.member && isDeciding(node, release, isRollback))
 }
 
-function isDeciding(node: NodeRow, release: string): boolean {
+function isDeciding(node: NodeRow, release: string, isRollback: boolean): boolean {
   const { state, target, reason, kind, rollout, faults = {} } = node
   if (state === 'offline' || state === 'unknown') return false
   const isTarget = target === release
@@ -21,8 +25,10 @@ function isDeciding(node: NodeRow, release: string): boolean {
   if (kind === 'library' && state === 'held' && reason?.code === 'hold' && isTarget) return true
   // Its operator has ruled out a further attempt, so it would never decide.
   if (state === 'held' && node.release !== release) return false
-  if (faults.unexplained?.release === release || suspendsPass(faults, release)) return true
-  if (faults.regression !== undefined && (rollout?.release ?? target) === release) return true
+  if (faults.unexplained?.release === release) return true
+  const hasRegression = faults.regression !== undefined && (rollout?.release ?? target) === release
+  // A node keeps a rollback whatever it measures, so it has nothing to decide about that.
+  if (!isRollback && (hasRegression || suspendsPass(faults, release))) return true
   if (state === 'rolling-back' && node.release === release) return true
   const { app } = faults
   return node.release === release && app !== undefined && app.forMs + node.ageMs < recentFailureMs

@@ -127,8 +127,9 @@ function brokenRollback({ id, body }: KnownRelease, status: Status): RolloutVerd
 }
 
 /** A first install has no old version to compare it with, and is judged by `firstInstallResult`. */
-function isUndecided({ id }: KnownRelease, status: Status): boolean {
-  return !isFirstInstall(status) && undecidedMembers(status.nodeRows, toZ32(id)).length > 0
+function isUndecided({ id, body }: KnownRelease, status: Status): boolean {
+  const members = undecidedMembers(status.nodeRows, toZ32(id), isCheckedRollback(body.policy))
+  return !isFirstInstall(status) && members.length > 0
 }
 
 /** After a raised epoch, a channel's only release replaces another, and has canaries. */

@@ -6,6 +6,7 @@ import {
   repeatVerdict,
   rolloutVerdict
 } from '../../../../lib/publisher/release/rollout-result.ts'
+import { asCheckedRollback } from '../../../../lib/core/rollout/plan/immediate-plan.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
@@ -251,6 +252,17 @@ test('a completed rollout is no success while an online member has yet to decide
     t.is(repeatVerdict(success, release, status, 'completed'), null, `${name}, when asked again`)
     t.is(rolloutVerdict(release, { ...status, release: notice }, 'completed'), null, name)
   }
+})
+
+test('a completed rollback waits for a crash to be explained, but for no measurement', (t) => {
+  const policy = asCheckedRollback(release.body.policy)
+  const rollback = { ...release, body: { ...release.body, policy } }
+  const codeWith = (faults: NodeFaults) =>
+    rolloutVerdict(rollback, completedWith({ release: id, faults }), 'completed')?.code
+  t.is(codeWith(regression('regressed')), null)
+  t.is(codeWith({ turn: { release: id, step: 'failing', forMs: 0 } }), null)
+  t.is(codeWith({ app: { health: 'failing', forMs: 0 } }), undefined)
+  t.is(codeWith(suspects), undefined)
 })
 
 test('a success waits for no follower, and for no member that is offline or has a result', (t) => {
