@@ -29,6 +29,7 @@ interface Trouble {
   readonly what: string
   /** The trouble is the same for as long as these are. */
   readonly identity: readonly unknown[]
+  readonly mayBePlanned?: true
 }
 
 interface Episode extends Trouble {
@@ -86,7 +87,7 @@ export class ProblemChecker {
     const problems = await readProblems(viewer, connected)
     for (const server of connected) {
       const listed = problems.find(({ node }) => node?.key === toZ32(server.key!))
-      if (listed === undefined) this.#checkUnlisted(server)
+      if (listed === undefined) await this.#checkUnlisted(server)
       else this.#checkListed(server, listed)
       const episode = this.#episodes.get(server)
       if (episode && due.includes(server)) episode.dueMs = 3 * (nowMs - episode.sinceMs)
@@ -125,7 +126,8 @@ export class ProblemChecker {
     const isBehind = release !== undefined && current !== undefined && release.seq < current.seq
     // A delay that the operator has chosen, or a release for other nodes, is no problem.
     const isMeant = server.wishes.settings.minAge === undefined && current?.isRestricted === false
-    return isBehind && isMeant ? { what: `is behind ${current.seq}`, identity: [] } : null
+    if (!isBehind || !isMeant) return null
+    return { what: `is behind ${current.seq}`, identity: [], mayBePlanned: true }
   }
 
   /** The newest release that has completed according to a server that runs it, and its peers. */
@@ -150,10 +152,15 @@ export class ProblemChecker {
     })
   }
 
-  #checkUnlisted(server: Server): void {
+  async #checkUnlisted(server: Server): Promise<void> {
     const { checker, network } = this.#world
     const episode = this.#episodes.get(server)
     if (episode === undefined || network.nowMs - episode.sinceMs < listedAfterMs) return
+    if (episode.mayBePlanned) {
+      // The plan's random delay is no problem, if its end is known.
+      const { first, nextAtMs } = await server.node!.why(null)
+      if (first === 'jitter' && nextAtMs !== null) return
+    }
     checker.fail('problems', `${server.name} ${episode.what}, and is not listed`)
   }
 

@@ -39,14 +39,16 @@ export class Operator {
     const flags = `${options.now ? ' --now' : ''}${options.skipWindow ? ' --skip-window' : ''}`
     await this.run(`apply ${release.seq}${flags}`, async (node) => {
       // The release can start before the command returns.
-      const isFirst = options.now && !wishes.appliedNow.has(release)
-      if (isFirst) wishes.appliedNow.add(release)
+      const granted = [
+        wishes.applied,
+        ...(options.now ? [wishes.appliedNow] : []),
+        ...(options.skipWindow ? [wishes.skipsWindow] : [])
+      ].filter((releases) => !releases.has(release))
+      for (const releases of granted) releases.add(release)
       await node.apply(release.name, options).catch((error: unknown) => {
-        if (isFirst) wishes.appliedNow.delete(release)
+        for (const releases of granted) releases.delete(release)
         throw error
       })
-      wishes.applied.add(release)
-      if (options.skipWindow) wishes.skipsWindow.add(release)
       if (options.now) wishes.rejected.delete(release)
     })
   }
