@@ -257,12 +257,12 @@ test('a completed rollout is no success while an online member has yet to decide
 test('a completed rollback waits for a crash to be explained, but for no measurement', (t) => {
   const policy = asCheckedRollback(release.body.policy)
   const rollback = { ...release, body: { ...release.body, policy } }
-  const codeWith = (faults: NodeFaults) =>
+  const rollbackCode = (faults: NodeFaults) =>
     rolloutVerdict(rollback, completedWith({ release: id, faults }), 'completed')?.code
-  t.is(codeWith(regression('regressed')), null)
-  t.is(codeWith({ turn: { release: id, step: 'failing', forMs: 0 } }), null)
-  t.is(codeWith({ app: { health: 'failing', forMs: 0 } }), undefined)
-  t.is(codeWith(suspects), undefined)
+  t.is(rollbackCode(regression('regressed')), null)
+  t.is(rollbackCode({ turn: { release: id, step: 'failing', forMs: 0 } }), null)
+  t.is(rollbackCode({ app: { health: 'failing', forMs: 0 } }), undefined)
+  t.is(rollbackCode(suspects), undefined)
 })
 
 test('a success waits for no follower, and for no member that is offline or has a result', (t) => {
