@@ -180,6 +180,8 @@ export class ProblemChecker {
     const reasons: Partial<Record<Problem['kind'], boolean>> = {
       // A fault may begin and end between two checks.
       errors: hasFailed && (checker.outageEndMs > recentMs || subject.build.quality === 'errors'),
+      // A node that cannot roll back asks about the errors of an outage, until it has seen them end.
+      resources: hasFailed && subject === runs && checker.outageEndMs > recentMs,
       'no-app':
         runs === undefined ||
         runs.lacksEra ||
