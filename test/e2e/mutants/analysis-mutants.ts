@@ -152,7 +152,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'second-attempt-short': {
     description: 'a second attempt passes before the age at which the first failed',
-    edits: [[measuring, '|| leftToOutlastMs(analysis) > 0', '']],
+    edits: [[measuring, '&& leftToOutlastMs(analysis) > 0 ? analysis', '&& false ? analysis']],
     search: 'client-outages'
   },
   'second-attempt-everywhere': {

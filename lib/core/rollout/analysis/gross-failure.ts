@@ -96,9 +96,11 @@ export function followStreaks(
   }
   const isNotable = [...streaks.values()].some((one) => failuresOf(one) >= notable)
   const sample = isNotable ? addSamples(gross.sample, window.new) : emptySample
+  // A streak also ends when the requests for a rare path stay away, which shows no recovery.
+  const hasEnded = (scope: string): boolean =>
+    !streaks.has(scope) && (tallies.has(scope) || beside.has(scope))
   const hasComeAndGone = [...gross.streaks].some(
-    (one) =>
-      isFailing(one, notable) && !streaks.has(one[0]) && one[1].onsetMs > settings.minWarmUpMs
+    (one) => isFailing(one, notable) && hasEnded(one[0]) && one[1].onsetMs > settings.minWarmUpMs
   )
   const isUnsteady = gross.isUnsteady || hasComeAndGone
   return { ...analysis, gross: { ...gross, streaks, sample, isUnsteady } }

@@ -1,5 +1,5 @@
 /** Judges the windows of the new version: until its result, and in the watch after that. */
-import { enter, regress, type Analysis, type AnalysisWindow } from './analysis.ts'
+import { enter, hasPassed, regress, type Analysis, type AnalysisWindow } from './analysis.ts'
 import {
   awaitsPeers,
   awaitsReadings,
@@ -129,7 +129,9 @@ export function measure(
   }
   const returned = isReturning && findRegression(sinceOnset(analysis), signals, settings)
   if (returned && returned.signal === analysis.repeats?.signal) return returned
-  return findRegression(analysis, signals, settings) ?? conclude(analysis, signals, settings)
+  const next = findRegression(analysis, signals, settings) ?? conclude(analysis, signals, settings)
+  // A second attempt cannot pass before it has outlived the first, but its split can end.
+  return hasPassed(next) && leftToOutlastMs(analysis) > 0 ? analysis : next
 }
 
 /** Whether a second attempt has warmed up, and has yet to reach the age at which the first regressed. */
@@ -269,7 +271,7 @@ function conclude(
 ): Analysis {
   const { elapsedMs, canary, windows } = analysis
   if (awaitsVerification(analysis)) return analysis
-  if (isFailingGrossly(analysis, settings) || leftToOutlastMs(analysis) > 0) return analysis
+  if (isFailingGrossly(analysis, settings)) return analysis
   if (awaitsPeers(analysis) || awaitsReadings(analysis, settings)) return analysis
   if (elapsedMs < settings.periodMs && !mayEndEarly(analysis, settings)) return analysis
   const isLater = hasPassedElsewhere(analysis, settings)
