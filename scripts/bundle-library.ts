@@ -11,29 +11,9 @@ const lib = join(import.meta.dirname, '../lib')
 const networkBundle = join(lib, 'library/network.bundle.js')
 
 /** Small packages in plain JavaScript. The others stay outside, and an app shares them with Upswell. */
-const included = new Set([
-  ...smallPackages,
-  'b4a',
-  'croner',
-  'ipaddr.js',
-  'p-limit',
-  'valibot',
-  'yocto-queue',
-  'z32'
-])
+const included = new Set([...smallPackages, 'b4a', 'croner', 'ipaddr.js', 'valibot', 'z32'])
 
-const updaterBundle = join(lib, 'library/updater/bundle.js')
-
-/** `subscribe` also runs on Node 21 to 22.2, which lack `process.getBuiltinModule`. */
-function defineLoaders(outfile: string): string {
-  const nodeModule =
-    outfile === updaterBundle
-      ? `const nodeModule = { createRequire: (url) => process.getBuiltinModule('node:module').createRequire(url) }`
-      : `import nodeModule from 'node:module'`
-  return `${nodeModule}
-const require = (name) => nodeModule.createRequire(import.meta.url)(name)
-const loadBuiltin = (name) => process.getBuiltinModule?.(name) ?? require(name)`
-}
+const banner = `const require = (name) => process.getBuiltinModule('node:module').createRequire(import.meta.url)(name)`
 
 /** By compiled module, the file that a bundle imports instead of containing it. */
 type Outside = Readonly<Record<string, string>>
@@ -57,7 +37,7 @@ function parts(outfile: string, outside: Outside): Plugin {
         contents:
           path === 'node:perf_hooks' && outfile !== networkBundle
             ? 'export const performance = { now: () => globalThis.performance.now() }'
-            : `module.exports = loadBuiltin('${path}')`
+            : `module.exports = process.getBuiltinModule('${path}')`
       }))
     }
   }
@@ -69,16 +49,16 @@ async function bundle(entry: string, file: string, outside: Outside): Promise<re
     entryPoints: [join(lib, entry)],
     outfile,
     format: 'esm',
-    banner: { js: defineLoaders(outfile) },
-    plugins: [parts(outfile, { ...errors, ...outside }), requiredPackages({ included })]
+    banner: { js: banner },
+    plugins: [parts(outfile, { ...errors, ...outside }), requiredPackages(included)]
   })
 }
 
 export async function bundleForNode(): Promise<readonly Bundle[]> {
   const bundles = await Promise.all([
     bundle('library/network.js', 'library/network.bundle.js', {}),
-    bundle('library/updater/main.js', 'library/updater/bundle.js', session),
-    bundle('main.js', 'bundle.js', {
+    bundle('library/updater/index.js', 'library/updater/bundle.js', session),
+    bundle('index.js', 'bundle.js', {
       // An import runs before the bundle's own code, and this check must come first.
       'host/system/check-addons.js': join(lib, 'host/system/check-addons.js'),
       'library/subscribe/subscribe.js': networkBundle

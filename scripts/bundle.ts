@@ -14,8 +14,6 @@ const dist = join(import.meta.dirname, '..')
 const outdir = join(dist, 'bin')
 /** These workers are started often, and would spend much of their CPU time loading modules. */
 const workers = ['tree-thread', 'patch-process']
-/** These have no CommonJS form, and Node 22 cannot `require` them before 22.12. */
-const esmOnly = new Set(['p-limit'])
 
 const banner = `import { createRequire as __createRequire } from 'node:module'
 import { join as __join } from 'node:path'
@@ -56,10 +54,7 @@ const { outputFiles } = await build({
   platform: 'node',
   alias,
   banner: { js: licenceComment(smallPackages) + banner },
-  plugins: [
-    moduleLocations,
-    requiredPackages({ included: new Set(smallPackages), imported: esmOnly })
-  ],
+  plugins: [moduleLocations, requiredPackages(new Set(smallPackages))],
   // A daemon keeps this text in memory. Names stay, because stack traces show them.
   minifyWhitespace: true,
   // Node prints the whole line of an uncaught error.

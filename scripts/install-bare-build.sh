@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs bare-build, with which a test makes an executable, into build/. It is too large (700 MB)
-# for a development dependency. It has a lockfile, because newer addons crash Node 20.
+# for a development dependency. Its lockfile keeps the test repeatable.
 set -eu
 cd "$(dirname "$0")/.."
 

@@ -3,7 +3,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-version=1.33.4
+version=1.41.0
 folder=$PWD/build/bare-$version
 if [ ! -x "$folder/bin/bare" ]; then
   mkdir -p "$folder"

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Installs Node 22, 24 and 26 from conda-forge into build/, and prints the value for OTA_OTHER_NODES.
+# Apps, Electron and nodes of earlier releases run on the older two.
 set -eu
 cd "$(dirname "$0")/.."
 

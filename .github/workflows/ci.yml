@@ -16,7 +16,7 @@ concurrency:
 
 env:
   # The major version that the packages bundle.
-  NODE_MAJOR: 24
+  NODE_MAJOR: 26
 
 jobs:
   test:
@@ -29,7 +29,6 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24, 26]
         shard: [1, 2, 3]
     steps:
       - uses: actions/checkout@v6
@@ -38,19 +37,16 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v6
         with:
-          node-version: ${{ matrix.node }}
+          node-version: ${{ env.NODE_MAJOR }}
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: git config --system --add safe.directory '*'
       - run: .ci/run --shard ${{ matrix.shard }}/3
-        env:
-          # Each job tests its own version of Node.
-          TEST_SIMULATION_NODE: ''
       - if: failure()
         uses: actions/upload-artifact@v6
         with:
-          name: test-logs-${{ matrix.node }}-${{ matrix.shard }}
+          name: test-logs-${{ matrix.shard }}
           path: build/test-logs
 
   release-check:

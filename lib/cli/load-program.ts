@@ -35,9 +35,7 @@ export async function loadProgram<T>(
 /** Makes stack traces name source lines. The map is read when the first trace is formatted. */
 function mapStackTraces(bundle: URL): void {
   const loadedMs = modifiedMs(bundle)
-  const format = Error.prepareStackTrace?.bind(Error)
-  // Node 21 does not expose its own format.
-  if (format === undefined) return
+  const format = Error.prepareStackTrace.bind(Error)
   let map: WeakRef<SourceMap> | undefined
   const locate = (line: number, column: number): string | null => {
     // After an upgrade, the map describes another bundle.

@@ -11,7 +11,7 @@ import { condaFlags, hasMicromamba, PackageError, run } from './tools.ts'
 
 export const nodeInTree = 'runtime/bin/node'
 /** The newest LTS line that the tests run on. */
-export const ltsMajor = 24
+export const ltsMajor = 26
 
 /** Puts the newest release of that line into `folder`. Falls back to the running Node. */
 export async function fetchNode(folder: string): Promise<string> {

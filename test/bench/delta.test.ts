@@ -130,9 +130,9 @@ test('the nearest of equally long matches is chosen', (t) => {
   }
 })
 
-test('the nearest match is maximal, and ops cover the target at any distance cost', (t) => {
+test('the nearest match is maximal, and ops cover the target at any distance cost', async (t) => {
   const text = fc.uint8Array({ minLength: 1, maxLength: 200, max: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, fc.nat(220), (source, target, wanted) => {
       const matches = new MatchFinder(source, target, suffixArray(source))
       for (const k of target.keys()) {

@@ -35,12 +35,7 @@ test('a bundle that is missing or older than the compiled modules does not run',
     fs.cpSync(distPath(path), inCopy(path))
   }
   fs.writeFileSync(join(root, 'package.json'), '{"type":"module"}')
-  for (const folder of ['lib/cli/node', 'lib/host/system'])
-    fs.mkdirSync(inCopy(folder), { recursive: true })
-  fs.writeFileSync(
-    inCopy('lib/host/system/crashing-addon.js'),
-    'export const findCrashingAddon = () => null'
-  )
+  fs.mkdirSync(inCopy('lib/cli/node'))
   const add = (path: string, seconds: number): void => {
     fs.writeFileSync(inCopy(path), `export const nodeMain = () => console.log('${path}')`)
     fs.utimesSync(inCopy(path), seconds, seconds)

@@ -75,14 +75,3 @@ test('an app that goes online loads few of the files of Upswell', async (t) => {
   const files = namesIn(report, /"url":"[^"]*\/dist\/lib\/([^"]+)"/g)
   t.ok(files.includes('library/network.bundle.js') && files.length <= 12, files.join(' '))
 })
-
-test('`subscribe` works without `process.getBuiltinModule`, as on Node 21 to 22.2', async (t) => {
-  const folder = await t.tmp()
-  const options = { network: `${'y'.repeat(51)}o`, folder, host: '127.0.0.1', bootstrap: [] }
-  const script = `delete process.getBuiltinModule
-    const subscription = (await import('upswell')).subscribe(${JSON.stringify(options)})
-    await subscription.ready()
-    await subscription.close()`
-  const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', script])
-  t.is(status, 0, String(stderr))
-})

@@ -1,7 +1,7 @@
 // S80 to S84: failures between an era's announcement and its activation. The era list depends only
 // on signed statements, and activation is permanent.
 import test from 'brittle'
-import { assert, asyncProperty, shuffledSubarray } from 'fast-check'
+import { assert, property, shuffledSubarray } from 'fast-check'
 import { DAY, HOUR, PPM } from '../../lib/core/base/units.ts'
 import {
   draftAnnounce,
@@ -82,7 +82,7 @@ test('S81: the era list is independent of statement order and repetition', async
     ],
     'sorted by date, using the newest statement'
   )
-  const anyOrder = asyncProperty(
+  const anyOrder = property(
     shuffledSubarray([...statements, ...statements], { minLength: statements.length * 2 }),
     async (shuffled) => {
       const plans = await plansOf(...shuffled)

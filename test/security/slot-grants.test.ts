@@ -101,7 +101,7 @@ test('only servers that are online, count and still use the invite are moved', (
   )
 })
 
-test('servers get distinct free slots, and keep their number where they can', (t) => {
+test('servers get distinct free slots, and keep their number where they can', async (t) => {
   const numbers = fc.uniqueArray(fc.nat(12), { maxLength: 10 })
   const property = fc.property(
     numbers,
@@ -118,7 +118,7 @@ test('servers get distinct free slots, and keep their number where they can', (t
       return areKept && given.every(isFree) && new Set(given).size === held.length
     }
   )
-  t.is(fc.check(property, { seed: 1, numRuns: 500 }).counterexample, null)
+  await t.execution(fc.assert(property, { seed: 1, numRuns: 500 }))
 })
 
 test('the test vector of a move', async (t) => {

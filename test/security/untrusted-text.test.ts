@@ -37,8 +37,8 @@ test('S87 decoding rejects control characters and oversized text', (t) => {
   t.is(decodeWhole(note(64), encodeWhole(note(64), 'two\nlines', 'text'), whole), 'two\nlines')
 })
 
-test('S87 escaped text is one line without control characters', (t) => {
-  fc.assert(
+test('S87 escaped text is one line without control characters', async (t) => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 200 }), (untrusted) => {
       return !/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u.test(escapeText(untrusted))
     })

@@ -9,7 +9,6 @@ import {
   importsOf,
   isOptIn,
   isQuick,
-  isSimulation,
   laneOf,
   longestFirst,
   selectFiles,
@@ -51,8 +50,6 @@ const options = {
 const optInLimitMs = 4 * 3_600_000
 const isExhaustive = [process.env['TEST_RELEASES'], process.env['TEST_SEEDS']].includes('all')
 const limitMs = isExhaustive ? optInLimitMs : 900_000
-/** Simulations take up to twice as long on Node 20 as on Node 24. */
-const simulationNode = process.env['TEST_SIMULATION_NODE'] || process.execPath
 const tailLines = 60
 const slowestShown = 10
 
@@ -131,8 +128,7 @@ function record(name: string, outcome: Outcome): void {
   printFile(name, outcome)
 }
 
-function commandJob({ line, lane, ...kind }: Command, given: Settings): Job {
-  const settings = kind.isSimulation === true ? { ...given, node: simulationNode } : given
+function commandJob({ line, lane }: Command, settings: Settings): Job {
   const command = shellCommandOf(line)
   return { lane, run: async () => record(line, await runCommand(line, command, settings)) }
 }
@@ -165,8 +161,7 @@ async function runTogether(
     run: async () => {
       const compiled = files.map((file) => distPath(file.replace(/\.ts$/, '.js')))
       const limit = files.some(isOptIn) ? { limitMs: optInLimitMs } : {}
-      const node = files.every(isSimulation) ? simulationNode : process.execPath
-      const results = await runFiles(compiled, { ...settingsOf(lane), ...limit, node })
+      const results = await runFiles(compiled, { ...settingsOf(lane), ...limit })
       for (const [index, outcome] of results.entries()) record(files[index] ?? '', outcome)
     }
   }))
@@ -196,7 +191,7 @@ async function checkRelease({ parts, seed, shard, onlyLists }: Selection): Promi
   process.env['TEST_DEATHS'] ??= '12'
   await runTogether(batchesOf(files.filter(isDue)), [], seed)
   const due = commands.filter(({ line }) => isDue(line))
-  await runAll(due.filter(({ isSimulation: isPure }) => isPure === true).map(jobOf))
+  await runAll(due.filter(({ isSimulation }) => isSimulation === true).map(jobOf))
   // Each of the others fills the machine, and some measure time.
   for (const command of due) if (command.isSimulation !== true) await jobOf(command).run()
 

@@ -28,6 +28,7 @@ function parsedString<T>(parse: (text: string) => T, expectation?: string) {
       if (!isOtaError(parsed)) return parsed
       const expected = expectation && `${expectation}, got "${dataset.value}"`
       addIssue({ message: expected ?? parsed.message })
+      // oxlint-disable-next-line typescript/no-unsafe-never -- valibot's result after an issue
       return NEVER
     })
   )
@@ -146,6 +147,7 @@ const window = v.pipe(
       zoneOffset(tz, 0) === null ? `unknown time zone "${tz}"` : null
     ].filter((error) => error !== null)
     for (const message of errors) addIssue({ message })
+    // oxlint-disable-next-line typescript/no-unsafe-never -- valibot's result after an issue
     if (errors.length > 0 || days === null || startMinute === null) return NEVER
     return { days, startMinute, lengthMs, tz }
   })

@@ -10,7 +10,7 @@ const [command = '', backlog = ''] = process.argv.slice(2)
 if (process.send === undefined) listen(rawOf(3))
 process.once('message', (_message, socket) => {
   if (command === 'listen' && isRaw(socket)) listen(socket)
-  process.send?.('copy', socket, () => process.disconnect())
+  process.send?.('copy', socket, () => process.disconnect?.())
 })
 if (command === 'listen') process.send?.('ready')
 

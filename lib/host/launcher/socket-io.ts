@@ -95,7 +95,7 @@ export function withSharedReads(accepted: WithHandle, onData: (chunk: Chunk) => 
   const options = { allowHalfOpen: true, pauseOnCreate: true, handle: accepted['_handle'] }
   accepted['_handle'] = null
   accepted.destroy()
-  return new ProxySocket(onData, options)
+  return new ProxySocket(onData, options as SocketConstructorOpts)
 }
 
 function descriptorOf(socket: WithHandle): number {

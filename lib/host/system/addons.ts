@@ -8,6 +8,9 @@ export interface LockAddon {
   tryLock(fd: number, offset: number, length: number, exclusive: boolean): void
 }
 
+/** Loading the addons without this version of Node-API ends the process with a segmentation fault. */
+const nodeApi = 10
+
 let lockAddon: LockAddon | null = null
 
 /** Throws `HOST_UNSUPPORTED` where addons cannot work. */
@@ -16,6 +19,10 @@ export function loadLockAddon(): LockAddon {
   const runtime = ['Bun', 'Deno'].find((name) => name.toLowerCase() in process.versions)
   if (runtime !== undefined) {
     const message = `Upswell needs Node.js or Electron, and its native addons do not work in ${runtime}`
+    throw new OtaError('HOST_UNSUPPORTED', message)
+  }
+  if (Number(process.versions['napi']) < nodeApi) {
+    const message = `Upswell needs Node 26 or newer, and its native addons do not work in Node ${process.versions.node}`
     throw new OtaError('HOST_UNSUPPORTED', message)
   }
   try {

@@ -1,6 +1,4 @@
 /** Import this before any package, so that an unsuitable runtime or bundle gets a clear error. */
 import { loadLockAddon } from './addons.ts'
-import { refuseCrashingAddon } from './crashing-addon.ts'
 
 loadLockAddon()
-refuseCrashingAddon()

@@ -5,7 +5,7 @@ import { readProc, type Pid } from './proc.ts'
 const minRangeBytes = 64 * MIB
 
 /**
- * The address space that a process has reserved for compiled JavaScript; 0 if unknown. Node 24 maps
+ * The address space that a process has reserved for compiled JavaScript; 0 if unknown. Node can map
  * 512 MiB as writable at start, so RLIMIT_DATA counts it although it uses no memory.
  */
 export function codeRangeBytes(pid: Pid): number {

@@ -27,12 +27,8 @@ export function readPins(root: string): ReadonlyMap<string, string> {
   return new Map(declared.filter(([, range]) => /^\d+\.\d+\.\d+$/.test(range)))
 }
 
-/** Every copy of the named packages that `root` loads through `entries`. */
-export function findInstalled(
-  root: string,
-  names: readonly string[],
-  entries: readonly string[] = names
-): readonly InstalledPackage[] {
+/** Every copy of the named packages that `root` loads. */
+export function findInstalled(root: string, names: readonly string[]): readonly InstalledPackage[] {
   const found = new Map<string, InstalledPackage>()
   const visit = (from: string, name: string): void => {
     const folder = locate(from, name)
@@ -43,7 +39,7 @@ export function findInstalled(
       if (names.includes(child)) visit(folder, child)
     }
   }
-  for (const name of entries) visit(root, name)
+  for (const name of names) visit(root, name)
   return [...found.values()]
 }
 

@@ -49,8 +49,7 @@ async function trustedAuthorities(env: Environment): Promise<SecureContext> {
   return cached.context
 }
 
-/** From Node 22.15, this includes what `--use-system-ca` adds. */
+/** This includes what `--use-system-ca` adds. */
 function nodeAuthorities(): readonly string[] {
-  const newer = tls as { readonly getCACertificates?: () => string[] }
-  return [...new Set([...tls.rootCertificates, ...(newer.getCACertificates?.() ?? [])])]
+  return [...new Set([...tls.rootCertificates, ...tls.getCACertificates()])]
 }

@@ -132,23 +132,21 @@ function unlistedNodes(
 ): readonly LackingNode[] {
   if (sample) return []
   const listed = new Set(nodes.map(({ key }) => key))
-  return (
-    known
-      .filter(({ key, channel }) => !listed.has(key) && channel === body.channel)
-      .filter(({ seenMs }) => seenMs < body.head.issuedMs && atMs - seenMs < retentionMs)
-      // No peer may know the membership of a node that was alone.
-      .filter(
-        (node) =>
-          pool.memberOf(fromZ32(node.key)) !== null ||
-          (node.isAlone === true && node.slots.length > 0 && !isRevoked(node, authority.trustState))
-      )
-      .filter(({ key }) => pool.presence.get(toHex(fromZ32(key)))?.state !== 'left')
-      .map(({ key, names, seenMs }) => ({
-        key,
-        name: names[0]?.name ?? toShortZ32(fromZ32(key)),
-        state: 'offline',
-        version: null,
-        detail: `offline, last seen ${formatAge(atMs - seenMs)}`
-      }))
-  )
+  return known
+    .filter(({ key, channel }) => !listed.has(key) && channel === body.channel)
+    .filter(({ seenMs }) => seenMs < body.head.issuedMs && atMs - seenMs < retentionMs)
+    // No peer may know the membership of a node that was alone.
+    .filter(
+      (node) =>
+        pool.memberOf(fromZ32(node.key)) !== null ||
+        (node.isAlone === true && node.slots.length > 0 && !isRevoked(node, authority.trustState))
+    )
+    .filter(({ key }) => pool.presence.get(toHex(fromZ32(key)))?.state !== 'left')
+    .map(({ key, names, seenMs }) => ({
+      key,
+      name: names[0]?.name ?? toShortZ32(fromZ32(key)),
+      state: 'offline',
+      version: null,
+      detail: `offline, last seen ${formatAge(atMs - seenMs)}`
+    }))
 }

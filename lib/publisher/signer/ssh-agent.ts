@@ -119,7 +119,7 @@ class FrameReader {
   #waiting: (() => void) | null = null
 
   constructor(socket: Socket) {
-    socket.on('data', (part) => {
+    socket.on('data', (part: Buffer) => {
       this.#buffer = concat([this.#buffer, part])
       this.#waiting?.()
     })

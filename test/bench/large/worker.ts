@@ -227,7 +227,7 @@ async function runAndReport(job: Job): Promise<void> {
   const own = { seconds, cpuS: (user + system) / 1e6, peakBytes: peakBytes(process.pid) }
   const done: JobResult = { ...own, ...result }
   process.send?.(done)
-  if (job.do !== 'serve') process.disconnect()
+  if (job.do !== 'serve') process.disconnect?.()
 }
 
 process.once('message', (job: Job) => {

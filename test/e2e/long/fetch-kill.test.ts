@@ -89,7 +89,7 @@ async function runOnce(task: FetchTask, afterMs: number | null = null): Promise<
   })
   let out = ''
   let startedMs: number | null = null
-  let timer: NodeJS.Timeout | null = null
+  let timer: NodeJS.Timeout | undefined
   child.stdout?.on('data', (part) => {
     out += String(part)
     if (startedMs !== null || !out.includes('"phase"')) return
@@ -103,7 +103,7 @@ async function runOnce(task: FetchTask, afterMs: number | null = null): Promise<
       else reject(new Error(`the node exited with ${code}`))
     })
   })
-  if (timer !== null) clearTimeout(timer)
+  clearTimeout(timer)
   const ms = performance.now() - (startedMs ?? performance.now())
   // Drop the last line, which a kill may have truncated.
   const messages = out

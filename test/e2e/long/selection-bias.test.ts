@@ -85,7 +85,7 @@ test('withheld control failures bias the gate until they arrive', longTimeout, (
   t.is(lg(healed), lg(whole), 'identical evidence')
 })
 
-test('aggregation is independent of order and duplicates', longTimeout, (t) => {
+test('aggregation is independent of order and duplicates', longTimeout, async (t) => {
   const recording = goodRelease(seedFor(23))
   const some = recording.reports.slice(0, 400)
   const expected = JSON.stringify(bits(aggregateOf(recording, some).aggregate))
@@ -97,7 +97,7 @@ test('aggregation is independent of order and duplicates', longTimeout, (t) => {
       pool.add(report, simEpochMs + 12 * 3_600_000)
     return JSON.stringify(bits(pool.aggregate(recording.hex))) === expected
   })
-  assert(holds, { numRuns: 40 })
+  await assert(holds, { numRuns: 40 })
   t.pass('forty orders')
 })
 

@@ -2,6 +2,8 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
+import { ltsMajor } from '../../../scripts/package/runtime.ts'
+import { condaFlags } from '../../../scripts/package/tools.ts'
 import { repoRoot } from '../../support/paths.ts'
 
 const cache = join(repoRoot, 'build', 'machines')
@@ -169,9 +171,18 @@ export function shopModules(): string {
   return join(folder, 'node_modules')
 }
 
-/** Node for arm64 with its libraries, unpacked. It is Debian 13's, because Debian 12 has Node 18. */
-export function arm64Debian(...extras: readonly string[]): string {
-  return cached(['trixie-arm64', ...extras].join('-'), (root) => {
+/** conda-forge's Node for another platform, in the version that the packages carry. */
+export function foreignNode(platform: 'linux-aarch64' | 'win-64'): string {
+  const prefix = cached(`node-${ltsMajor}-${platform}`, (root) => {
+    const target = ['--platform', platform, '--prefix', join(root, 'env')]
+    run('micromamba', ['create', ...condaFlags, ...target, `nodejs=${ltsMajor}`])
+  })
+  return join(prefix, 'env', platform === 'win-64' ? 'node.exe' : 'bin/node')
+}
+
+/** The system libraries that Node and the addons need on arm64, unpacked. */
+export function arm64Debian(): string {
+  return cached('trixie-arm64-libraries', (root) => {
     const apt = join(root, 'apt')
     writeAptRoot(apt, 'trixie')
     aptAt(apt, 'arm64', ['update'])
@@ -179,8 +190,8 @@ export function arm64Debian(...extras: readonly string[]): string {
       'install',
       '--download-only',
       '--no-install-recommends',
-      'nodejs',
-      ...extras
+      'libstdc++6',
+      'libatomic1'
     ])
     for (const deb of debsIn(join(apt, 'var/cache/apt/archives'))) {
       run('dpkg-deb', ['--extract', deb, root])

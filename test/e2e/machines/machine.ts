@@ -180,7 +180,7 @@ export class EmulatedMachine extends Machine {
   async use(debian: string, scenario: () => Promise<void>): Promise<void> {
     const { folder } = this.context
     const layer = join(folder, 'usr')
-    for (const path of ['lib/aarch64-linux-gnu', 'lib/ld-linux-aarch64.so.1', 'share/nodejs']) {
+    for (const path of ['lib/aarch64-linux-gnu', 'lib/ld-linux-aarch64.so.1']) {
       run('mkdir', ['-p', join(layer, path, '..')])
       run('cp', ['-a', join(debian, 'usr', path), join(layer, path)])
     }

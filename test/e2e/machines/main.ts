@@ -13,6 +13,7 @@ import { activateScenario } from './activate-scenario.ts'
 import { dailyScenario } from './daily-scenario.ts'
 import {
   arm64Debian,
+  foreignNode,
   dailyDownloads,
   giteaProgram,
   installPrograms,
@@ -86,7 +87,8 @@ function prepare(): void {
   if (names.includes('deb')) run('lintian', ['--fail-on=error', packages.deb])
   run('tar', ['-xf', packages.archive, '-C', work])
   if (!names.includes('arm64')) return
-  const node = join(arm64Debian(), 'usr/bin/node')
+  const node = foreignNode('linux-aarch64')
+  arm64Debian()
   if (existsSync(packages.arm64Archive)) return
   buildPackages({ node, formats: ['archive'], out: work, level: 0, anyNode: true })
 }

@@ -1,9 +1,9 @@
 /** Plants a mutant, and sends its parent the violation, or null, for each seed that it receives. */
-import { register } from 'node:module'
+import { plant } from './hooks.ts'
 import { mutants } from './mutants.ts'
 
 const { edits, search, needsCluster = false, network = 'private' } = mutants[process.argv[2]!]!
-register('./hooks.js', import.meta.url, { data: edits })
+plant(edits)
 const { drawClusterHistory } = await import('../../support/histories/cluster-history.ts')
 const { drawHistoryIn } = await import('../../support/histories/hardships.ts')
 const { play } = await import('../../support/histories/world.ts')

@@ -1,5 +1,6 @@
 /** Runs a test file with the edits in `TEST_EDITS`. */
-import { register } from 'node:module'
+import { plant } from './hooks.ts'
+import type { Mutant } from './mutant.ts'
 
-register('./hooks.js', import.meta.url, { data: JSON.parse(process.env['TEST_EDITS']!) })
+plant(JSON.parse(process.env['TEST_EDITS']!) as Mutant['edits'])
 await import('../../support/run/child.ts')

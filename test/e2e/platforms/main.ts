@@ -6,10 +6,9 @@ import { networkInterfaces } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { namesFlag, readFlags } from '../../support/flags.ts'
 import { installPacked } from '../../support/package/install-packed.ts'
-import { repoRoot } from '../../support/paths.ts'
 import { matrixFlags, runMatrix, select, usageError, type Case } from '../install/matrix.ts'
 import { Shell } from '../install/shell.ts'
-import { arm64Debian, installPrograms } from '../machines/debian.ts'
+import { arm64Debian, foreignNode, installPrograms } from '../machines/debian.ts'
 import { bin, ForeignNode, withKey, type Emulator } from './foreign-node.ts'
 import { runDataRelease, runSubscriber, runUpdater, startPublisher } from './library.ts'
 import { networkFlags, runSigner, writeService, type Machines } from './signer.ts'
@@ -29,29 +28,10 @@ const { values: flags } = readFlags({
 })
 
 function nodeBinary(flag: 'windows-node' | 'arm64-node'): string {
-  const fallback = flag === 'arm64-node' ? debianNode : condaNode
-  const path = flags[flag] === '' ? fallback() : resolve(flags[flag])
+  const platform = flag === 'arm64-node' ? 'linux-aarch64' : 'win-64'
+  const path = flags[flag] === '' ? foreignNode(platform) : resolve(flags[flag])
   if (!existsSync(path)) usageError(`--${flag} must name a Node binary; or select a --case`)
   return path
-}
-
-function debianRoot(): string {
-  return arm64Debian('libatomic1')
-}
-
-function debianNode(): string {
-  return join(debianRoot(), 'usr/bin/node')
-}
-
-function condaNode(): string {
-  const prefix = join(repoRoot, 'build', 'node-windows')
-  const create = 'create --quiet --yes --platform win-64 --override-channels --channel conda-forge'
-  if (!existsSync(join(prefix, 'node.exe'))) {
-    spawnSync('micromamba', [...create.split(' '), '--prefix', prefix, 'nodejs=20.20.0'], {
-      stdio: 'inherit'
-    })
-  }
-  return join(prefix, 'node.exe')
 }
 
 function program(flag: 'wine' | 'wineserver' | 'qemu'): string {
@@ -164,7 +144,7 @@ function toCase(name: string): Case {
   const command = [
     program('qemu'),
     '-L',
-    flags.sysroot || debianRoot(),
+    flags.sysroot || arm64Debian(),
     nodeBinary('arm64-node')
   ] as const
   return foreignCase(name, () => ({ command, env: {}, path: (path) => path }), arm64)

@@ -34,10 +34,10 @@ test('an old Node is named before anything else loads', async (t) => {
   const { engines } = JSON.parse(readFileSync('package.json', 'utf8')) as {
     engines: { node: string }
   }
-  const needed = /\d+\.\d+/.exec(engines.node)?.[0]
+  const needed = /\d+/.exec(engines.node)?.[0]
   for (const [program, version] of [
     ['ota-node', '18.20.4'],
-    ['ota-publish', '20.18.3']
+    ['ota-publish', '24.16.0']
   ]) {
     const preload = `Object.defineProperty(process.versions, 'node', { value: '${version}' })`
     const { status, stderr, stdout } = await runWith(t, preload, `${program} help --json`)

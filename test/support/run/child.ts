@@ -32,17 +32,12 @@ Reflect.set(Test.prototype, '_timeout', function (this: TestContext, ms: number)
   timeout.call(this, ms * Number(process.env['TEST_SLOWNESS'] ?? 1))
 })
 
-/**
- * `require` reads a thousand modules in a fifth less time than `import`. But it cannot await, and on
- * Node 20 it skips the hooks that plant a mutant.
- */
+/** `require` reads a thousand modules in a fifth less time than `import`, but it cannot await. */
 async function load(file: string): Promise<void> {
-  if (process.env['TEST_EDITS'] !== undefined) return void (await import(pathToFileURL(file).href))
   try {
     createRequire(import.meta.url)(resolve(file))
   } catch (error) {
-    const { code = '' } = error as NodeJS.ErrnoException
-    if (!['ERR_REQUIRE_ASYNC_MODULE', 'ERR_REQUIRE_ESM'].includes(code)) throw error
+    if ((error as NodeJS.ErrnoException).code !== 'ERR_REQUIRE_ASYNC_MODULE') throw error
     await import(pathToFileURL(file).href)
   }
 }

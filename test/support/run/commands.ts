@@ -6,7 +6,7 @@ export interface Command {
   /** A suite of the catalog and its arguments, or `lint`. */
   readonly line: string
   readonly lane: Lane
-  /** Whether it tests nothing that depends on Node's version. */
+  /** Whether it runs on a simulated clock, and so can run beside others. */
   readonly isSimulation?: boolean
 }
 

@@ -1,6 +1,5 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { repoRoot } from '../paths.ts'
 import { nextFileMark, parseTap, type TestResult } from './tap.ts'
@@ -34,8 +33,6 @@ const running = new Map<ChildProcess, NodeJS.Signals>()
 export interface Settings {
   readonly limitMs: number
   readonly seed?: number
-  /** The Node binary; by default this one. */
-  readonly node?: string
   /** Leaves the processors to tests that have deadlines. */
   readonly isBackground?: boolean
   /** Prints the output as it arrives. */
@@ -45,8 +42,7 @@ export interface Settings {
 /** Runs compiled test files in one process, and in another after each failure. */
 export async function runFiles(files: readonly string[], settings: Settings): Promise<Outcome[]> {
   if (files.length === 0) return []
-  const { node = process.execPath } = settings
-  const runs = splitByFile(await execute([node, entry, ...files], settings, 'SIGKILL'))
+  const runs = splitByFile(await execute([process.execPath, entry, ...files], settings, 'SIGKILL'))
   const outcomes = runs.map((run) => ({ ...run, results: parseTap(run.output, run.crash) }))
   return [...outcomes, ...(await runFiles(files.slice(runs.length), settings))]
 }
@@ -76,9 +72,8 @@ export async function runCommand(
   command: string,
   settings: Settings
 ): Promise<Outcome> {
-  const node = settings.node === undefined ? '' : `${dirname(settings.node)}:`
   const run = await execute(
-    ['/bin/sh', '-c', `PATH="$PWD/node_modules/.bin:$1$PATH"; ${command}`, 'sh', node],
+    ['/bin/sh', '-c', `PATH="$PWD/node_modules/.bin:$PATH"; ${command}`],
     settings,
     // The command may be another runner, which must stop its own process groups.
     'SIGTERM'

@@ -24,12 +24,6 @@ export const endToEndSample: readonly string[] = [
 ]
 /** Files in these folders take minutes each, and run only when selected by path. */
 export const isOptIn = (file: string): boolean => /\/(?:long|acceptance)\//.test(file)
-/** Simulations and pure logic, which test nothing that depends on Node's version. */
-export const isSimulation = (file: string): boolean =>
-  laneOf(file) === 'compute' &&
-  /^test\/(?:e2e|integration|unit\/(?:core\/(?!artifact)|daemon\/(?:node|processes)|publisher\/sim))/.test(
-    file
-  )
 /** These run on a simulated clock, or without one. */
 const computing =
   /^test\/(?:unit|e2e\/(?:rollout|sim|histories))\/|\/(?:(?:node|updater)\/histories|simulated-kills|node-trust)\.test/
@@ -96,7 +90,7 @@ export function batchesOf(files: readonly string[]): Batch[] {
 
 /** Files with the same result may share a process. */
 function processGroupOf(file: string, lane: Lane): string {
-  if (lane === 'compute') return `${lane} ${moduleOf(file)} ${isSimulation(file)}`
+  if (lane === 'compute') return `${lane} ${moduleOf(file)}`
   if (lane === 'fleet' || !sharing.test(file) || testModulesOf(file).has(namespaceHarness))
     return file
   // This patch lasts as long as the process, and other processes cannot open the keys made with it.

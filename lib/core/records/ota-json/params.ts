@@ -1,4 +1,5 @@
 /** App parameters: their schema in `ota.json` and their values in `params.json`. */
+import { unreachable } from '../../base/assert.ts'
 import { fromText, type Bytes } from '../../base/bytes.ts'
 import { Field, namePattern } from './field.ts'
 import { parseJson, type Json } from './strict-json.ts'
@@ -142,7 +143,7 @@ function readValue(field: Field, type: ParamType): ParamValue {
     case 'list':
       return field.list(type.most).map((item) => readValue(item, type.of))
     default:
-      return type satisfies never
+      return unreachable(type)
   }
 }
 
@@ -174,7 +175,7 @@ function readType(get: (key: Key) => Field, isInList = false): ParamType {
       return { tag, of, most: get('most').or(entriesMax, (item) => item.integer(0, entriesMax)) }
     }
     default:
-      return tag satisfies never
+      return unreachable(tag)
   }
 }
 

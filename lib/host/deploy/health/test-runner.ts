@@ -50,7 +50,7 @@ export class TestRunner {
     const { home, runners } = this.#deps
     const paths = { ...app.paths, tree: home.places(release, app.gen).tree }
     const stop = { signal: 'SIGTERM', graceMs: 0, tag: newProcessTag() } as const
-    let name: string | null = null
+    let name = null as string | null
     let hasExited = false
     try {
       const result = await runners.programOf(app.spec).exec({ ...app, paths }, run, {

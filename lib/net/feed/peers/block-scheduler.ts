@@ -60,7 +60,10 @@ export class BlockScheduler {
     })
     this.#haveBatcher = new HaveBatcher(deps.clock, (runs) => this.#requests.announce(runs))
     // Other peers can be used only once the first response has revealed the core's length.
-    core.on('append', () => this.#fillAll())
+    core.on('append', () => {
+      for (const peer of core.peers) this.#requests.watch(peer, core.length)
+      this.#fillAll()
+    })
   }
 
   get missing(): ReadonlySet<number> {
@@ -214,7 +217,7 @@ export class BlockScheduler {
     if (existing !== undefined) return existing
     const window = new RequestWindow(maxInflightRequests)
     this.#windows.set(peer, window)
-    this.#requests.watch(peer, 0)
+    this.#requests.watch(peer, this.#core.length)
     return window
   }
 }

@@ -20,9 +20,11 @@ interface Hooks {
 const hooksByReplicator = new WeakMap<Replicator, Hooks>()
 
 /** Disables hotswapping, with which hypercore requests a block from up to three idle peers. */
-const noHotswaps: Replicator['hotswaps'] = { add() {}, remove() {}, pick: () => [] }
+const noHotswaps: Replicator['hotswaps'] = { eager: [], add() {}, remove() {}, pick: () => [] }
 /** A no-op want handle. The scheduler reads peer bitfields directly. */
 const wantHandle = { addWant() {}, removeWant() {} }
+/** One subscription to a peer's availability covers this many blocks. */
+const blocksPerWant = 4_096
 
 /**
  * Requests single blocks through hypercore's private replicator API, which contract tests cover.
@@ -81,9 +83,12 @@ export class ReplicatorAdapter {
     return to._requestBlock(block)
   }
 
-  /** Subscribes to the peer's availability updates around this block. */
-  watch(peer: HypercorePeer, index: number): void {
-    peer._maybeWant(index, wantHandle)
+  /** Subscribes to the peer's availability updates for a core of this length, which is 0 while unknown. */
+  watch(peer: HypercorePeer, length: number): void {
+    const last = Math.max(0, length - 1)
+    // Hypercore ignores a block that the peer is known to have, so ask for the last one of each batch.
+    for (let start = 0; start <= last; start += blocksPerWant)
+      peer._maybeWant(Math.min(start + blocksPerWant - 1, last), wantHandle)
   }
 }
 

@@ -49,6 +49,7 @@ declare module 'hypercore' {
     readonly peers: readonly HypercorePeer[]
     /** Selects requests to duplicate to other peers. */
     hotswaps: {
+      readonly eager: readonly BlockRequest[]
       add(block: BlockRequest): void
       remove(block: BlockRequest): void
       pick(peer: HypercorePeer): Iterable<BlockRequest>

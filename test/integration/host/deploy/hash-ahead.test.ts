@@ -167,7 +167,7 @@ test('what is remembered never changes whether or why a start is refused', async
     isPlaced: fc.boolean()
   })
   let count = 0
-  const property = fc.asyncProperty(change, async ({ fault, path, isInOld, isPlaced }) => {
+  const property = fc.property(change, async ({ fault, path, isInOld, isPlaced }) => {
     const { home, trees, release, staged } = await download(join(top, String(count++)))
     const admit = () => trees.admit(b, staged, release(b)).then(() => home.place(2, b))
     if (isPlaced) await admit()

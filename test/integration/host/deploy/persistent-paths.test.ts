@@ -90,7 +90,9 @@ test('a rollback to any earlier tree sees the data that persist has moved', asyn
     fields: fc.constantFrom({}, { persist: { files: ['app.db'] } }, { writable: ['var/cache'] })
   })
   const targets = fc.array(fc.nat(2), { minLength: 2, maxLength: 3 })
-  for (const [first, second, order] of fc.sample(fc.tuple(earlier, earlier, targets), 4)) {
+  for (const [first, second, order] of await fc.sample(fc.tuple(earlier, earlier, targets), {
+    numRuns: 4
+  })) {
     const node = await TreeHome.create(t)
     const trees = [first, second, { files: {}, fields: { persist } }]
     for (const [step, index] of [0, 1, 2, ...order].entries()) {

@@ -170,9 +170,9 @@ function minLimit(a: number | null, b: number | null): number | null {
   return Math.min(a, b)
 }
 
-test('operator settings survive every upgrade', (t) => {
+test('operator settings survive every upgrade', async (t) => {
   const trial = fc.integer({ min: 0, max: 3_600_000 })
-  fc.assert(
+  await fc.assert(
     fc.property(
       operator,
       fc.array(release, { minLength: 2, maxLength: 4 }),
@@ -194,7 +194,7 @@ test('operator settings survive every upgrade', (t) => {
 test('a run spec round-trips, and an older one gets defaults', async (t) => {
   const path = join(await t.tmp(), 'spec.run')
   const disk = realDisk()
-  const [ota] = fc.sample(release, 1)
+  const [ota] = await fc.sample(release, { numRuns: 1 })
   const spec = makeRunSpec({ release: release1, ota: ota! }, noLocalApp, facts)
   await writeRunSpec(disk, path, spec)
   t.alike(await readRunSpec(disk, path), spec)

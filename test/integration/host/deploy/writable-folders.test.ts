@@ -38,7 +38,7 @@ test('no change in a writable folder reaches the signed tree or the next release
     fc.constantFrom(...fields.writable),
     fc.constantFrom('list', 'deep', 'new')
   )
-  for (const steps of fc.sample(fc.array(change, { minLength: 4 }), 4)) {
+  for (const steps of await fc.sample(fc.array(change, { minLength: 4 }), { numRuns: 4 })) {
     const node = await TreeHome.create(t)
     await node.run(a, shipped, fields)
     const folder = node.home.tree(a)

@@ -140,7 +140,7 @@ test('no worker runs beside one that it replaces, whatever happens', options, as
   const seed = Number(process.env['OTA_SEED'] ?? 1)
   const numRuns = Number(process.env['TEST_HISTORIES'] ?? 2)
   const histories = fc.array(steps, { minLength: 12, maxLength: 12 })
-  for (const history of fc.sample(fc.noBias(histories), { seed, numRuns }))
+  for (const history of await fc.sample(fc.noBias(histories), { seed, numRuns }))
     t.alike(await play(t, history), [], history.map(({ action }) => action).join(' '))
 })
 

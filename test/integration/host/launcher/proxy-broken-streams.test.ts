@@ -51,7 +51,7 @@ async function openHttp1(t: TestContext, proxy: 'bytes' | 'hold'): Promise<OpenS
 
 async function openHttp2(t: TestContext): Promise<OpenStream> {
   const streams: http2.ServerHttp2Stream[] = []
-  const app = http2.createServer().on('stream', (stream) => {
+  const app = http2.createServer().on('stream', (stream: http2.ServerHttp2Stream) => {
     streams.push(stream.on('error', () => undefined))
     stream.respond({ ':status': 200, ...events })
     stream.write('data: first\n\n')

@@ -52,7 +52,7 @@ for (const proxy of ['bytes', 'hold']) {
 
 test('a connection of another protocol is dropped with or without an answer', async (t) => {
   const app = net.createServer((socket) => {
-    socket.once('data', (bytes) => {
+    socket.once('data', (bytes: Buffer) => {
       const how = bytes.subarray(1).toString()
       if (how === 'hold') socket.write('welcome')
       else if (how === 'http') socket.end('HTTP/1.1 400 Bad Request\r\n\r\n')

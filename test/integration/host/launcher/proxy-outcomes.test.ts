@@ -76,7 +76,7 @@ for (const proxy of ['bytes', 'hold']) {
 }
 
 test('HTTP/2 requests and gRPC calls are counted by their status', async (t) => {
-  const app = http2.createServer().on('stream', (stream, headers) => {
+  const app = http2.createServer().on('stream', (stream: http2.ServerHttp2Stream, headers) => {
     const [how, value] = String(headers['how']).split(' ')
     const grpc = { ':status': 200, 'content-type': 'application/grpc+proto' }
     stream.on('error', () => stream.destroy()).resume()

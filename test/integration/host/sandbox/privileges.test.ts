@@ -91,9 +91,9 @@ test('a spawn with a wrong folder, user, environment or argv is refused', (t) =>
   t.ok(refusal({ env: { A: 'x'.repeat(70_000) } }).includes('too long'))
 })
 
-test('only working directories under versions/ are allowed', (t) => {
+test('only working directories under versions/ are allowed', async (t) => {
   const parts = array(constantFrom('home', 'x', 'versions', '..', '.', 'r1', ''))
-  assert(
+  await assert(
     property(parts, (segments) => {
       const cwd = `/${segments.join('/')}`
       if (spawnViolation(allowed, { ...request, cwd }) !== null) return true

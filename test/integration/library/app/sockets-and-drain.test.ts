@@ -210,7 +210,7 @@ test('HTTP/2: open streams are answered, and their connection takes no new ones'
   const server = createHttp2()
   track(server)
   const allHere = new Promise<void>((resolve) => {
-    server.on('stream', (stream) => {
+    server.on('stream', (stream: ServerHttp2Stream) => {
       streams.push(stream)
       if (streams.length === 100) resolve()
     })

@@ -12,7 +12,7 @@ import { distPath, repoRoot } from '../../../support/paths.ts'
 
 const seed = Number(process.env['TEST_SEED'] ?? 1)
 
-const sample = <T>(arbitrary: fc.Arbitrary<T>, numRuns: number): T[] =>
+const sample = <T>(arbitrary: fc.Arbitrary<T>, numRuns: number): Promise<T[]> =>
   fc.sample(arbitrary, { seed, numRuns })
 
 /** Makes `adapter` available as `./adapter.cjs`. */
@@ -61,7 +61,7 @@ test('TextDecoder decodes and refuses the same bytes', socketTimeout, async (t) 
   )
   const text = fc.tuple(fc.string({ unit: 'binary' }), fc.constantFrom('utf8', 'utf16le'))
   const valid = text.map(([value, encoding]) => [...Buffer.from(`\uFEFF${value}`, encoding)])
-  const inputs = sample(fc.oneof(fc.array(byte, { maxLength: 8 }), valid), 500)
+  const inputs = await sample(fc.oneof(fc.array(byte, { maxLength: 8 }), valid), 500)
   const source = `const Decoder = globalThis.Bare ? require('./adapter.cjs').TextDecoder : TextDecoder
     for (const bytes of ${JSON.stringify(inputs)})
       for (const encoding of ['utf-8', 'utf-16le', 'utf-16be'])
@@ -76,7 +76,7 @@ test('brotli decodes and refuses the same streams', socketTimeout, async (t) => 
   if (skipWithoutBare(t)) return
   const project = await bareProject(t, 'b4a', 'bare-zlib')
   bundleInto(project, 'zlib')
-  const cases = sample(
+  const cases = await sample(
     fc.record({
       size: fc.constantFrom(1, 1_000, 262_144, 262_145, 524_288, 1_500_000),
       isRepetitive: fc.boolean(),

@@ -145,6 +145,12 @@ test('an unsuitable runtime or bundle is named', socketTimeout, async (t) => {
   const folder = await t.tmp()
   const bun = await launch({ folder }, '', "process.versions.bun = '1.0.0'")
   t.ok(bun.err.includes('do not work in Bun'), bun.err)
+  const old = await launch(
+    { folder },
+    '',
+    "Object.defineProperty(process.versions, 'napi', { value: '9' })"
+  )
+  t.ok(old.err.includes('needs Node 26'), old.err)
   const outfile = join(folder, 'launcher.mjs')
   const stdin = { contents: launcher({ folder }, '', entry.pathname), resolveDir: folder }
   buildSync({ stdin, outfile, bundle: true, platform: 'node', format: 'esm', logLevel: 'error' })

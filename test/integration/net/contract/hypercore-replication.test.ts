@@ -6,7 +6,9 @@ import type { HypercorePeer, InnerCore } from 'hypercore'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { KIB } from '../../../../lib/core/base/units.ts'
 import { CoreHasher } from '../../../../lib/core/artifact/core-hasher.ts'
+import { BlockScheduler } from '../../../../lib/net/feed/peers/block-scheduler.ts'
 import { ReplicatorAdapter } from '../../../../lib/net/feed/peers/replicator-adapter.ts'
+import { realClock } from '../../../../lib/host/system/clock.ts'
 import { until } from '../../../support/wait.ts'
 import { open, pipe } from './corestores.ts'
 
@@ -226,4 +228,39 @@ test('stored cores can be listed and opened inactive by discovery key', async (t
     await core.close()
   }
   t.alike(found, [toHex(Hypercore.discoveryKey(created.key))])
+})
+
+test("a peer's scattered blocks are seen throughout a long core", async (t) => {
+  const root = await t.tmp()
+  const stores = await Promise.all(['a', 'b', 'n'].map((name) => open(t, `${root}/${name}`)))
+  const [a, b, n] = stores as [Corestore, Corestore, Corestore]
+  const many = Array.from({ length: 14_000 }, () => Buffer.alloc(1))
+  const full = a.get({ manifest: manifestOf(many) })
+  await full.ready()
+  await full.append(many, { signature: Buffer.alloc(0) })
+  const [partial, core] = [b.get({ key: full.key }), n.get({ key: full.key })]
+  pipe(t, a, b)
+  const [before, later] = [
+    [0, 7, 5_000],
+    [9, 4_100, 13_000]
+  ]
+  for (const index of before) await partial.get(index)
+
+  await core.ready()
+  const received: number[] = []
+  const scheduler = new BlockScheduler(
+    { clock: realClock(), isMigrated: () => false, onBlock: (index) => received.push(index) },
+    core
+  )
+  t.teardown(() => scheduler.close())
+  const wanted = [...before, ...later].toSorted((x, y) => x - y)
+  scheduler.want(wanted, 1)
+  pipe(t, b, n)
+  await until(() => received.length === before.length)
+  for (const index of later) await partial.get(index)
+  await until(() => received.length === wanted.length)
+  t.alike(
+    received.toSorted((x, y) => x - y),
+    wanted
+  )
 })

@@ -92,7 +92,7 @@ test('one hypercore is installed, and it is the version these tests passed on', 
   const found = Object.entries(lock.packages).filter(([at]) => at.endsWith('/hypercore'))
   t.alike(
     found.map(([at, { version }]) => `${at} ${version}`),
-    ['node_modules/hypercore 11.39.5']
+    ['node_modules/hypercore 11.43.2']
   )
 })
 

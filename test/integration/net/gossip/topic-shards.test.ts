@@ -16,14 +16,14 @@ import { pairOf } from '../../../support/net/test-network.ts'
 const network = alloc(32).fill(3)
 const keys = Array.from({ length: 400 }, (_, number) => pairOf(`node ${number}`).key)
 
-test('up to 2,048 nodes share one topic, and a million use 512', (t) => {
+test('up to 2,048 nodes share one topic, and a million use 512', async (t) => {
   t.alike(
     [0, 1, 2_048, 2_049, 4_097, 1_000_000].map((nodes) => shardBitsFor(nodes, 0)),
     [0, 0, 0, 1, 2, 9]
   )
   t.is(shardBitsFor(1_500, 1), 1, 'a slightly smaller fleet keeps its shards')
   t.is(shardBitsFor(900, 1), 0)
-  assert(
+  await assert(
     property(integer({ min: 1, max: 4e6 }), integer({ min: 0, max: 12 }), (nodes, now) => {
       const bits = shardBitsFor(nodes, now)
       return nodes <= 2_048 * 2 ** bits && shardBitsFor(nodes, bits) === bits

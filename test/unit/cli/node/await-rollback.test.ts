@@ -1,4 +1,5 @@
 import test from 'brittle'
+import type { CommandContext } from '../../../../lib/cli/shared/program.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
 import { awaitRollback, watchRollback } from '../../../../lib/cli/node/commands/await-rollback.ts'
@@ -76,6 +77,6 @@ test('at the time limit, a rollback that goes on has no result', async (t) => {
 })
 
 test('a hook does not wait for the rollback, since the node waits for the hook', async (t) => {
-  const inHook = { terminal: { env: { OTA_OP: '7' } } } as never
+  const inHook = { terminal: { env: { OTA_OP: '7' } } } as unknown as CommandContext
   await t.execution(awaitRollback(inHook, { from: 'rejected' }), 'the daemon is not asked')
 })

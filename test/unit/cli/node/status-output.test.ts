@@ -1,5 +1,6 @@
 // Tests the text output of `status` and `why`.
 import test from 'brittle'
+import type { AnalysisView } from '../../../../lib/core/rollout/analysis/types.ts'
 import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
 import { describeAlarm } from '../../../../lib/cli/node/views/alarms.ts'
 import { describeEdge } from '../../../../lib/cli/node/views/history.ts'
@@ -160,7 +161,10 @@ test('a hold, a fork, a quarantine and every alarm are shown', (t) => {
 })
 
 test('during a rollback, status says neither that nothing runs nor that the node stays', (t) => {
-  const analysis = { state: 'regressed', text: 'regression in errors, not rolled back' } as never
+  const analysis = {
+    state: 'regressed',
+    text: 'regression in errors, not rolled back'
+  } as AnalysisView
   const view: NodeStatus = { ...fresh, trust, analysis, worst: 'APP_DOWN', alarms: ['APP_DOWN'] }
   const untrue = /not running|not rolled back/g
   const textOf = (state: NodeStatus['state']): string => statusLines({ ...view, state }).join('\n')

@@ -1,5 +1,6 @@
 import { cpSync } from 'node:fs'
 import test from 'brittle'
+import type { CommandContext } from '../../../../lib/cli/shared/program.ts'
 import { chooseReach, type SyncRequest } from '../../../../lib/cli/publish/sync-request.ts'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
@@ -20,7 +21,7 @@ test('a restored home must connect only for a command that needs a peer', async 
   cpSync(signers.person('a').home, `${signers.folder}/copy`, { recursive: true })
   const publisher = openContext(`${signers.folder}/copy`, {})
   const authority = await requireAuthority(publisher)
-  const context = { flags: { isGiven: () => false } } as never
+  const context = { flags: { isGiven: () => false } } as unknown as CommandContext
   const reach = (request: Partial<SyncRequest>, disk = publisher.disk) =>
     chooseReach(
       context,

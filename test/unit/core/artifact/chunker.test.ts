@@ -42,8 +42,8 @@ test('chunk sizes for 1 MiB of xorshift output match the test vector', (t) => {
   )
 })
 
-test('chunks cover the input and respect the size limits', (t) => {
-  fc.assert(
+test('chunks cover the input and respect the size limits', async (t) => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 700_000 }), fc.integer({ min: 1 }), (size, seed) => {
       const sizes = cutAll(noise(size, seed))
       const sum = sizes.reduce((a, b) => a + b, 0)

@@ -37,7 +37,7 @@ test('any mix of moved, edited and new data round-trips', async (t) => {
   const parts = fc.array(part, { maxLength: 8 })
   const sourceSizes = fc.constantFrom(1, 7, 8, 9, 30, old.length)
   await fc.assert(
-    fc.asyncProperty(parts, sourceSizes, async (pieces, sourceSize) => {
+    fc.property(parts, sourceSizes, async (pieces, sourceSize) => {
       const edited = pieces.map(([at, size, every]) =>
         old.subarray(at, at + size).map((byte, i) => (i % every === 0 ? byte + at : byte))
       )
@@ -68,7 +68,7 @@ test('long parts of a large file round-trip in any order, and only new bytes are
     added: fc.constantFrom(0, 2, 3_000)
   })
   await fc.assert(
-    fc.asyncProperty(fc.array(part, { minLength: 1, maxLength: 4 }), async (parts) => {
+    fc.property(fc.array(part, { minLength: 1, maxLength: 4 }), async (parts) => {
       const target = concat(
         parts.flatMap(({ at, size, added }, i) => [
           source.subarray(at, at + size),
@@ -102,13 +102,13 @@ function covers(windows: readonly PatchWindow[], size: number, max: number): boo
   return fit && (windows.at(-1)?.target.end ?? 0) === size
 }
 
-test('stable windows cover the target in order and stay within their bound', (t) => {
+test('stable windows cover the target in order and stay within their bound', async (t) => {
   const file = fc.record({
     size: fc.nat(300),
     oldSize: fc.option(fc.nat(300)),
     isSeparate: fc.boolean()
   })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(file, { maxLength: 20 }),
       fc.integer({ min: 40, max: 900 }),

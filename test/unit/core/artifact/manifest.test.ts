@@ -155,11 +155,11 @@ test('symlinks must stay inside the tree, resolve and not loop', async (t) => {
   t.is(await encodeError([...chain, file('l8')]), null)
 })
 
-test('manifest encoding is canonical', (t) => {
+test('manifest encoding is canonical', async (t) => {
   const part = fc.stringMatching(/^x[a-z]{0,5}$/)
   const path = fc.array(part, { minLength: 1, maxLength: 4 }).map((parts) => parts.join('/'))
   const paths = fc.uniqueArray(path, { minLength: 1, maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(paths, fc.boolean(), (names, exec) => {
       const leaves = names.filter((name) => !names.some((other) => other.startsWith(`${name}/`)))
       const bytes = encodeManifest({ entries: leaves.map((name) => file(name, name, exec)) })
@@ -174,7 +174,7 @@ test('manifest encoding is canonical', (t) => {
 
 test('malformed manifests fail only with BAD_TREE', async (t) => {
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 64 }), async (tail) => {
+    fc.property(fc.uint8Array({ maxLength: 64 }), async (tail) => {
       const bytes = new Uint8Array([...fromHex('4f54414d0101'), ...tail])
       const code = await codeOf((async () => decodeManifest(bytes))())
       return code === null || code === 'BAD_TREE'
@@ -194,11 +194,11 @@ function isValid(text: string): boolean {
   }
 }
 
-test('the shortcuts for ordinary paths agree with the full rules', (t) => {
+test('the shortcuts for ordinary paths agree with the full rules', async (t) => {
   const piece = fc.constantFrom(...'a B 1 . .. / / - con NUL com1 lpt'.split(' '), ' ', '\n')
   const path = fc.array(piece, { maxLength: 8 }).map((pieces) => pieces.join(''))
   // No shortcut applies below a folder with this name.
-  fc.assert(
+  await fc.assert(
     fc.property(path, (text) => isValid(text) === isValid(`\u00e9/${text}`)),
     { numRuns: 2_000 }
   )

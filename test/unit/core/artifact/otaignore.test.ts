@@ -92,5 +92,5 @@ test('generated patterns match as in git', async (t) => {
     .map(([not, anchor, parts, end]) => not + anchor + parts.join('/') + end)
     .filter((text) => !/^!?\.\//.test(text))
   const lists = fc.array(pattern, { minLength: 1, maxLength: 6 }).map((lines) => lines.join('\n'))
-  t.alike(await disagreements(t, fc.sample(lists, 150)), [])
+  t.alike(await disagreements(t, await fc.sample(lists, { numRuns: 150 })), [])
 })

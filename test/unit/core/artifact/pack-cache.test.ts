@@ -58,26 +58,19 @@ test('only what changed is compressed again', async (t) => {
 test("the chunks of a large file's last version never change its core", async (t) => {
   const folder = await t.tmp()
   const edit = fc.tuple(fc.nat(2 * MIB), fc.nat(100 * KIB), fc.nat(100 * KIB), fc.boolean())
-  const property = fc.asyncProperty(
-    fc.array(edit, { minLength: 2, maxLength: 3 }),
-    async (edits) => {
-      const cache = memoryCache(32 * MIB)
-      let bytes = concat([noise(MIB), new Uint8Array(600 * KIB)])
-      for (const [at, removed, added, isAtEnd] of edits) {
-        const start = isAtEnd ? bytes.length : at
-        bytes = concat([
-          bytes.subarray(0, start),
-          noise(added, at),
-          bytes.subarray(start + removed)
-        ])
-        await writeFile(`${folder}/large`, bytes)
-        const cached = await packTree(disk, folder, '', { cache, encode: asIs })
-        const plain = await packTree(disk, folder, '', { encode: asIs })
-        if (toHex(cached.core.key) !== toHex(plain.core.key)) return false
-      }
-      return true
+  const property = fc.property(fc.array(edit, { minLength: 2, maxLength: 3 }), async (edits) => {
+    const cache = memoryCache(32 * MIB)
+    let bytes = concat([noise(MIB), new Uint8Array(600 * KIB)])
+    for (const [at, removed, added, isAtEnd] of edits) {
+      const start = isAtEnd ? bytes.length : at
+      bytes = concat([bytes.subarray(0, start), noise(added, at), bytes.subarray(start + removed)])
+      await writeFile(`${folder}/large`, bytes)
+      const cached = await packTree(disk, folder, '', { cache, encode: asIs })
+      const plain = await packTree(disk, folder, '', { encode: asIs })
+      if (toHex(cached.core.key) !== toHex(plain.core.key)) return false
     }
-  )
+    return true
+  })
   await t.execution(fc.assert(property, { numRuns: 15 }))
 })
 

@@ -37,8 +37,8 @@ const small = fc.uint8Array({ maxLength: 60, max: 3 })
 
 const params = (threshold: number) => () => ({ threshold, perBit: 0, minStride: 1, maxStride: 7 })
 
-test('suffix arrays are sorted for steps 1 and 2', (t) => {
-  fc.assert(
+test('suffix arrays are sorted for steps 1 and 2', async (t) => {
+  await fc.assert(
     fc.property(small, fc.constantFrom(1, 2), (text, step) => {
       const order = [...suffixArray(text, step)]
       // Step 2 ignores a trailing odd byte.
@@ -53,8 +53,8 @@ test('suffix arrays are sorted for steps 1 and 2', (t) => {
   t.pass('500 texts of four symbols')
 })
 
-test('the longest match agrees with a brute-force search', (t) => {
-  fc.assert(
+test('the longest match agrees with a brute-force search', async (t) => {
+  await fc.assert(
     fc.property(small, fc.uint8Array({ minLength: 1, maxLength: 30, max: 3 }), (source, target) => {
       const matches = new MatchFinder(source, target, suffixArray(source))
       return [...target.keys()].every((k) => {
@@ -88,7 +88,7 @@ test('ops rebuild the target from the source at any threshold', async (t) => {
     fc.nat(60)
   )
   await fc.assert(
-    fc.asyncProperty(edited, async ([source, other, cut]) => {
+    fc.property(edited, async ([source, other, cut]) => {
       // parts of the source moved about, so that there is something to copy
       const target = concat([source.subarray(cut), other, source.subarray(0, cut), source])
       for (const [threshold, step] of [
@@ -138,12 +138,12 @@ test('the format example encodes to the expected bytes', async (t) => {
   t.is(toHex(extra), toHex(fromText(' seven\n')))
 })
 
-test('windows cover the target in order and stay within their bound', (t) => {
+test('windows cover the target in order and stay within their bound', async (t) => {
   const sizes = fc.array(fc.tuple(fc.nat(300), fc.option(fc.nat(300), { nil: null })), {
     minLength: 1,
     maxLength: 12
   })
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.integer({ min: 40, max: 400 }), (pairs, max) => {
       let [target, source] = [0, 0]
       const pieces = pairs.map(([size, partner]) => {

@@ -40,7 +40,7 @@ test('the core is the same, whatever the earlier one shares and can still supply
   const top = await t.tmp()
   let run = 0
   await fc.assert(
-    fc.asyncProperty(files, files, fc.nat(30), async (before, changes, readable) => {
+    fc.property(files, files, fc.nat(30), async (before, changes, readable) => {
       const { tree, key } = await update(`${top}/${run++}`, before, { ...before, ...changes })
       let reads = 0
       const readBlock: typeof tree.earlier.readBlock = (index) =>

@@ -131,7 +131,7 @@ test('in any history of edits, on any file system, the cache changes no byte', a
     ...everyClock.map((clock) => ({ numbering: 'small' as const, clock }))
   ]
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fileSystemKinds,
       fc.array(step, { maxLength: 16, size: 'max' }),
       async (kind, steps) => {

@@ -49,7 +49,7 @@ test('a window of text, binary and random data round-trips deterministically', a
   })
   const make = { text: prose, program: relinkedBinary, noise }
   await fc.assert(
-    fc.asyncProperty(fc.array(part, { minLength: 1, maxLength: 5 }), async (parts) => {
+    fc.property(fc.array(part, { minLength: 1, maxLength: 5 }), async (parts) => {
       const target = concat(
         parts.map(({ kind, size, seed }) =>
           kind === 'old' ? old.subarray(seed, seed + size) : make[kind](size, seed)

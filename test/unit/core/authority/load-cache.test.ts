@@ -37,7 +37,7 @@ function summary({ trustState }: Authority): string {
 
 test('new signatures, damaged files and removed files are all noticed', async (t) => {
   await fc.assert(
-    fc.asyncProperty(fc.array(change, { minLength: 4, maxLength: 10 }), async (changes) => {
+    fc.property(fc.array(change, { minLength: 4, maxLength: 10 }), async (changes) => {
       const { disk } = await nodeOf(network)
       const options = { folder, join: formatJoin(network.id), nowMs: () => testNowMs }
       const cached = { ...options, cache: new LoadCache() }

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { assert, asyncProperty, shuffledSubarray } from 'fast-check'
+import { assert, property, shuffledSubarray } from 'fast-check'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import { authorityDigest, liveIds } from '../../../../lib/core/trust/queries/state-digest.ts'
@@ -86,7 +86,7 @@ test('any delivery order yields the same trust state', async (t) => {
   const list = listing(reference)
   let runs = 0
   await assert(
-    asyncProperty(shuffledSubarray([...deliveries.keys()], fullLength), async (places) => {
+    property(shuffledSubarray([...deliveries.keys()], fullLength), async (places) => {
       const order = places.map((place) => deliveries[place]!)
       // Some arrive twice, as from two peers, and the node restarts half-way.
       const half = order.length >> 1

@@ -159,7 +159,7 @@ test('a journal containing a restart replays to the same state', (t) => {
   t.alike(replay(host).op, null)
 })
 
-test('new settings never change or blame the release, whenever and however they end', (t) => {
+test('new settings never change or blame the release, whenever and however they end', async (t) => {
   const plans = fc.record({
     handover: fc.constantFrom('overlap' as const, 'exclusive' as const),
     level: fc.constantFrom(0 as const, 1 as const, 2 as const)
@@ -194,6 +194,6 @@ test('new settings never change or blame the release, whenever and however they 
       return isWarmKept && isSame && isQuiet && op === null && quarantine.length === 0
     }
   )
-  fc.assert(property, { numRuns: 200 })
+  await fc.assert(property, { numRuns: 200 })
   t.pass()
 })

@@ -174,10 +174,10 @@ function statesSeen(): readonly CutoverState[] {
   })
 }
 
-test('no event sequence throws, and ignored events have no effect', (t) => {
+test('no event sequence throws, and ignored events have no effect', async (t) => {
   const seen = statesSeen()
   const triples = new Set<string>()
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyEvent, { maxLength: 40 }), fc.nat(seen.length - 1), (events, start) => {
       let state: CutoverState = seen[start]!
       let nowMs = 2_000_000

@@ -133,8 +133,8 @@ const reports = fc.array(
   { minLength: 1, maxLength: 120 }
 )
 
-test('the aggregate is independent of order, repetition and merging', (t) => {
-  fc.assert(
+test('the aggregate is independent of order, repetition and merging', async (t) => {
+  await fc.assert(
     fc.property(reports, fc.integer(), (list, seed) => {
       const all = list
         .filter(({ node, stage }) => armIn(keys[node]!, stage) !== null)

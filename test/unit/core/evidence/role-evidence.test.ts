@@ -98,11 +98,11 @@ function idsOf(pool: Pool): readonly string[] {
 const wiresOf = (pool: Pool): readonly Bytes[] =>
   pool.kept().flatMap(({ wire }) => (wire.byteLength > 1 ? [wire] : []))
 
-const some = fc.shuffledSubarray(all as Evidence[], { minLength: 1, maxLength: 90 })
+const some = fc.shuffledSubarray(all, { minLength: 1, maxLength: 90 })
 
-test('results are independent of order, repetition and merging', (t) => {
-  fc.assert(
-    fc.property(some, fc.infiniteStream(fc.nat()), (list, random) => {
+test('results are independent of order, repetition and merging', async (t) => {
+  await fc.assert(
+    fc.property(some, fc.iterator(fc.nat(), { minLength: Infinity }), (list, random) => {
       const straight = answersOf(poolWith(list))
       const keyed = list.map((record) => ({ one: record, at: random.next().value as number }))
       const shuffled = keyed.toSorted((a, b) => a.at - b.at).map(({ one: record }) => record)
@@ -117,8 +117,8 @@ test('results are independent of order, repetition and merging', (t) => {
   t.pass('150 crowds')
 })
 
-test('results are unchanged by saving and restoring', (t) => {
-  fc.assert(
+test('results are unchanged by saving and restoring', async (t) => {
+  await fc.assert(
     fc.property(some, (list) => {
       const before = poolWith(list)
       const after = open()

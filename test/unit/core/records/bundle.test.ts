@@ -43,8 +43,8 @@ const head: fc.Arbitrary<BundleHead> = fc.record({
 
 const byKey = (a: CoreRef, b: CoreRef): number => (toHex(a.key) < toHex(b.key) ? -1 : 1)
 
-test('a head has one encoding, whatever the order of its cores', (t) => {
-  fc.assert(
+test('a head has one encoding, whatever the order of its cores', async (t) => {
+  await fc.assert(
     fc.property(head, (value) => {
       const bytes = encodeBundleHead(value)
       const back = decodeBundleHead(bytes)
@@ -140,7 +140,7 @@ test('frame lengths round-trip', (t) => {
   }
 })
 
-test('an index of a mirror has one encoding', (t) => {
+test('an index of a mirror has one encoding', async (t) => {
   const id = fc.record({
     type: fc.integer({ min: 1, max: 255 }),
     id: bytes32,
@@ -154,7 +154,7 @@ test('an index of a mirror has one encoding', (t) => {
     evidence: fc.uniqueArray(bytes32, { maxLength: 4, selector: toHex }),
     cores
   })
-  fc.assert(
+  await fc.assert(
     fc.property(index, (value) => {
       const bytes = encodeMirrorIndex(value)
       return toHex(encodeMirrorIndex(decodeMirrorIndex(bytes))) === toHex(bytes)

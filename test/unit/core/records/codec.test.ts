@@ -221,8 +221,8 @@ test('a writer grows as needed', (t) => {
   t.is(toHex(writer.finish()), 'ab'.repeat(10_000))
 })
 
-test('values round-trip', (t) => {
-  fc.assert(
+test('values round-trip', async (t) => {
+  await fc.assert(
     fc.property(fc.maxSafeNat(), fc.uint8Array({ maxLength: 64 }), (n, bytes) => {
       return (
         read(uint, hexOf(uint, n)) === n &&
@@ -231,7 +231,7 @@ test('values round-trip', (t) => {
     }),
     { numRuns: 300 }
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'grapheme', maxLength: 20 }), (value) => {
       const refused = /\p{Cc}/u.test(value) || value.normalize('NFC') !== value
       if (refused) return refusalOf(() => hexOf(text(400), value)) === 'NOT_CANONICAL'
@@ -239,7 +239,7 @@ test('values round-trip', (t) => {
     }),
     { numRuns: 300 }
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.nat(70_000), { maxLength: 30 }), (values) => {
       const numbers = list(30, uint)
       const back = read(numbers, hexOf(numbers, values))
@@ -250,11 +250,11 @@ test('values round-trip', (t) => {
   t.pass('800 values')
 })
 
-test('accepted bytes re-encode identically', (t) => {
+test('accepted bytes re-encode identically', async (t) => {
   const forms: readonly Codec<unknown>[] = [uint, text(9), list(9, u8), opt(u16), bool, name].map(
     (codec) => codec as Codec<unknown> // Each codec only encodes its own output.
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(forms.length - 1), fc.uint8Array({ maxLength: 12 }), (index, bytes) => {
       const codec = forms[index]!
       let value: unknown

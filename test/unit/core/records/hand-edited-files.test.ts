@@ -24,10 +24,10 @@ const savedAs: readonly ((text: string) => Bytes)[] = [
 ]
 const unmarked = [(text: string) => utf16(text, 'little'), (text: string) => utf16(text, 'big')]
 
-test('text decodes the same in every supported encoding and line ending', (t) => {
+test('text decodes the same in every supported encoding and line ending', async (t) => {
   const texts = fc.string({ unit: 'grapheme', maxLength: 40 }).map((text) => `k = ${text}`)
   const lineEnds = fc.constantFrom('\n', '\r\n', '\r')
-  fc.assert(
+  await fc.assert(
     fc.property(texts, lineEnds, fc.constantFrom(...savedAs), (text, end, save) => {
       const plain = text.replaceAll(/\r\n?/g, '\n')
       return decodeUserText(save(plain.replaceAll('\n', end))) === plain

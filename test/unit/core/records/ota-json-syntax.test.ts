@@ -36,9 +36,9 @@ test('ota.json is well formed: no duplicate keys; UTF-8; bounded', (t) => {
   }
 })
 
-test('the strict parser agrees with JSON.parse', (t) => {
+test('the strict parser agrees with JSON.parse', async (t) => {
   const spaced = fc.tuple(fc.json({ maxDepth: 4 }), fc.constantFrom(0, 1, '\t'))
-  fc.assert(
+  await fc.assert(
     fc.property(spaced, ([json, indent]) => {
       // The parsers differ only on duplicate keys, which fc.json never generates.
       const text = JSON.stringify(
@@ -50,7 +50,7 @@ test('the strict parser agrees with JSON.parse', (t) => {
     }),
     { numRuns: 200 }
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(), fc.string({ maxLength: 3 }), (at, noise) => {
       const text = JSON.stringify(complete)
       const from = at % text.length

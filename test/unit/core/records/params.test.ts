@@ -60,7 +60,7 @@ test('a bad value is refused with its path', (t) => {
   t.is(refusal({ rate: 5 }), 'accepted')
 })
 
-test('parameters round-trip, one per line', (t) => {
+test('parameters round-trip, one per line', async (t) => {
   const any = fc.record({
     on: fc.boolean(),
     rate: fc.integer({ min: 1, max: 100 }),
@@ -69,7 +69,7 @@ test('parameters round-trip, one per line', (t) => {
     mode: fc.constantFrom('fast', 'safe'),
     peers: fc.array(fc.stringMatching(/^[a-z]{0,8}$/), { maxLength: 2 })
   })
-  fc.assert(
+  await fc.assert(
     fc.property(any, (value) => {
       const values = decodeParams(json(value), params)
       const bytes = encodeParams(values)

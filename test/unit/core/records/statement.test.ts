@@ -112,12 +112,12 @@ test('unsorted, repeated and unknown entries do not change the id', (t) => {
   t.is(toHex(bare.canonical), toHex(read.canonical))
 })
 
-test('normalising keeps one entry per key, preferring one with a proof', (t) => {
+test('normalising keeps one entry per key, preferring one with a proof', async (t) => {
   const entries = [signed(7, 2), signed(5, 1), signed(7, 1), signed(5, 9, 3), signed(5, 1)]
   const kept = normaliseEntries([...entries, { alg: 2, bytes: filled(1, 96) }])
   t.alike(plain(kept), plain([signed(7, 1), signed(5, 9, 3)]), 'sorted bytewise, shorter first')
   t.alike(plain(parseEntry(entryBytes(signed(7, 2)))), plain(signed(7, 2)))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.shuffledSubarray(entries), (some) => {
       const once = normaliseEntries(some)
       const twice = normaliseEntries([...once, ...once])
@@ -194,7 +194,7 @@ test('an encoder refuses what its decoder would refuse', (t) => {
   )
 })
 
-test('releases round-trip', (t) => {
+test('releases round-trip', async (t) => {
   const id = fc.uint8Array({ minLength: 32, maxLength: 32 })
   const fields = fc.record({
     seq: fc.integer({ min: 1, max: 0xffffffff }),
@@ -204,7 +204,7 @@ test('releases round-trip', (t) => {
     notes: fc.string({ maxLength: 80 }).map((text) => text.replaceAll(/\p{Cc}/gu, '\n')),
     drawSigners: fc.array(id, { maxLength: 4 })
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fields, (some) => {
       const drawSigners = [
         ...new Map(some.drawSigners.map((drawSigner) => [toHex(drawSigner), drawSigner])).values()

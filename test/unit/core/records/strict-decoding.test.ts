@@ -156,9 +156,9 @@ test('every must-fail vector is refused with its code', (t) => {
   t.ok(vectors.length >= 160, `${vectors.length} vectors`)
 })
 
-test('random bytes never make a decoder throw anything but a coded error', (t) => {
+test('random bytes never make a decoder throw anything but a coded error', async (t) => {
   const all = [...readers()]
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat(all.length - 1),
       fc.uint8Array({ maxLength: 200 }),

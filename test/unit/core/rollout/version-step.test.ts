@@ -52,10 +52,10 @@ test('a major version changes the first number other than zero, or has no number
   }
 })
 
-test("the numbers of two channels never decide, and only the versions' order does", (t) => {
+test("the numbers of two channels never decide, and only the versions' order does", async (t) => {
   const version = fc.tuple(fc.nat(3), fc.nat(11))
   const seq = fc.integer({ min: 1, max: 9 })
-  fc.assert(
+  await fc.assert(
     fc.property(version, version, seq, seq, (own, next, ownSeq, nextSeq) => {
       const { publish, need } = signers()
       const running = publish('stable', ownSeq, own.join('.'))

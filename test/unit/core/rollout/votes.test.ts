@@ -204,7 +204,7 @@ test('S61 in an open network a vote can only delay a release', (t) => {
   t.is(no.fleet.running(no.release), 5, 'and no longer')
 })
 
-test('the tally is independent of order and duplicates', (t) => {
+test('the tally is independent of order and duplicates', async (t) => {
   const fixture = setup()
   const { fleet } = fixture
   const hex = toHex(fixture.release)
@@ -221,7 +221,7 @@ test('the tally is independent of order and duplicates', (t) => {
   }
   const expected = count(all)
   t.ok(expected.includes('"yes":9'), expected)
-  assert(
+  await assert(
     property(shuffledSubarray([...all, ...all], { minLength: 30 }), (order) => {
       return count(order) === expected
     }),
@@ -230,10 +230,10 @@ test('the tally is independent of order and duplicates', (t) => {
   t.pass('fifty orders')
 })
 
-test('a vote is decided early only if the missing votes cannot change it', (t) => {
+test('a vote is decided early only if the missing votes cannot change it', async (t) => {
   const shares = { needPpm: 500_000, againstPpm: 300_000, turnoutPpm: 0 }
   const weight = nat(30)
-  assert(
+  await assert(
     property(weight, weight, weight, weight, (yes, no, abstain, missing) => {
       const of = Math.max(1, yes + no + abstain + missing)
       const count = { yes, no, abstain, of, voters: 0, reasons: [], endMs: DAY }

@@ -40,14 +40,14 @@ const membersOf = (weights: readonly number[]): readonly MemberNode[] =>
     member: { issuedMs: 0, operator: 'one', lag: 0, weight }
   }))
 
-test('heavy nodes never push a stage beyond its share of weight', longTimeout, (t) => {
+test('heavy nodes never push a stage beyond its share of weight', longTimeout, async (t) => {
   const rollout = rolloutOf()
   const { stagePlan, draw } = rollout
   const weights = array(oneof(constant(1), integer({ min: 1, max: 500 })), {
     minLength: 2,
     maxLength: 120
   })
-  assert(
+  await assert(
     property(weights, (drawn) => {
       const memberList = membersOf(drawn)
       const all = totalWeight(memberList)

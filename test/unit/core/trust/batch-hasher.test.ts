@@ -8,8 +8,8 @@ const bytes = (view: DataView, size: number) =>
 const key32 = uint8Array({ minLength: 32, maxLength: 32 })
 const before = uint8Array({ maxLength: 96 })
 
-test('interleaved batch hashers match libsodium', (t) => {
-  assert(
+test('interleaved batch hashers match libsodium', async (t) => {
+  await assert(
     property(before, key32, array(key32, { maxLength: 4 }), (head, salt, keys) => {
       const plain = new BatchHasher(head, { size: 32 })
       const keyed = new BatchHasher(head, { size: 16, key: salt })

@@ -164,10 +164,10 @@ function start(): TrustState {
   return verdict.trustState
 }
 
-test('incremental admission matches full derivation at every step', (t) => {
+test('incremental admission matches full derivation at every step', async (t) => {
   let steps = 0
   const tags = new Set<string>()
-  assert(
+  await assert(
     property(shuffledSubarray(places), (order) => {
       let trustState = start()
       for (const place of order) {
@@ -199,9 +199,9 @@ test('incremental admission matches full derivation at every step', (t) => {
   }
 })
 
-test('the result is independent of batch size', (t) => {
+test('the result is independent of batch size', async (t) => {
   const cut = constantFrom(3, 8, 400)
-  assert(
+  await assert(
     property(tuple(shuffledSubarray(places), cut), ([order, size]) => {
       const single = inBatches(order, 1)
       const rounds = inBatches(order, size)

@@ -34,7 +34,7 @@ const revokeOf = (invite: number, slots: readonly number[] = []) =>
 
 const digestOf = (state: TrustState): string => toHex(authorityDigest(state))
 
-test('merging loses no revocation, adds none, and does not depend on the order', (t) => {
+test('merging loses no revocation, adds none, and does not depend on the order', async (t) => {
   const target = fc.record({
     invite: fc.nat(3),
     slots: fc.uniqueArray(fc.nat(3), { maxLength: 2 })
@@ -76,8 +76,7 @@ test('merging loses no revocation, adds none, and does not depend on the order',
       isRight(stateOf([rotation], state), [5])
     )
   })
-  const { failed, counterexample } = fc.check(property, { seed, numRuns: 100 })
-  t.absent(failed, JSON.stringify(counterexample))
+  await t.execution(fc.assert(property, { seed, numRuns: 100 }))
 })
 
 test('a key that has used up its revokes can merge them, and they leave room for releases', (t) => {

@@ -1,6 +1,7 @@
 // `ota-node apply` refuses a blocked release with an error code, but accepts one that is only
 // waiting.
 import test from 'brittle'
+import type { Traffic } from '../../../../lib/host/launcher/types.ts'
 import type { Bytes } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { emptyState } from '../../../../lib/core/cutover/journal-replay.ts'
@@ -21,7 +22,7 @@ import { nodePair } from '../../../support/core/statements.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 const policy = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
-const noTraffic = { connections: 0, lost: 0 } as never
+const noTraffic = { connections: 0, lost: 0 } as Traffic
 
 /** Three nodes on the first of two releases. */
 function createFleet(): {

@@ -55,7 +55,7 @@ test('a node lists its peer test as broken exactly while it cannot run', async (
     seed: fc.nat()
   })
   await fc.assert(
-    fc.asyncProperty(world, async ({ old, next, isBehindFirewall, seed }) => {
+    fc.property(world, async ({ old, next, isBehindFirewall, seed }) => {
       // A release that breaks a working test is a regression, or is found in the next rollout.
       const mistakeOf = ({ isNew }: Member) => (isNew && old !== 'none' ? next : old)
       const fleet = new PeerFleet(

@@ -289,14 +289,14 @@ const machines: Readonly<Record<string, () => CutoverState>> = {
   damaged: () => ({ ...upgraded().state, fault: 'JOURNAL_NEWER' as const })
 }
 
-test('applying a decision is idempotent', (t) => {
+test('applying a decision is idempotent', async (t) => {
   const trustStates = [
     plain,
     trustStateOf(release(5, { supersedes: idB })),
     trustStateOf(release(5, { fixes: idA, floor: { tag: 'release', id: idB } }))
   ]
   let effective = 0
-  assert(
+  await assert(
     property(
       record({
         machine: constantFrom(...Object.keys(machines)),

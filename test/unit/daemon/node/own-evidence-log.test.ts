@@ -1,7 +1,7 @@
 // A node signs each piece of evidence once, despite crashes and disk errors. Two versions under one
 // number would be equivocation and exclude the node's evidence.
 import test from 'brittle'
-import { assert, asyncProperty, uint8Array } from 'fast-check'
+import { assert, property, uint8Array } from 'fast-check'
 import { concat, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { OwnEvidenceLog } from '../../../../lib/core/authority/own-evidence-log.ts'
@@ -124,7 +124,7 @@ test('a record appended after a torn tail is readable', async (t) => {
 
 test('trailing garbage and records of another network are ignored', async (t) => {
   await assert(
-    asyncProperty(uint8Array({ maxLength: 300 }), async (rest) => {
+    property(uint8Array({ maxLength: 300 }), async (rest) => {
       const disk = new MemoryDisk()
       const [first] = await (await open(disk)).signOnce([draft()], tsS)
       await disk.append(path, rest)

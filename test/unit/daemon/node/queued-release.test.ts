@@ -1,5 +1,6 @@
 // Reporting of a release that is queued behind a rollout, before and after this node upgrades.
 import test from 'brittle'
+import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
@@ -17,7 +18,7 @@ const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
 const [first, second, third, fourth] = [1, 2, 3, 4].map((seq) =>
   signRelease(network.id, makeRelease(network.id, { seq, label: `${seq}.0.0`, policy }))
-) as [never, never, never, never]
+) as [Statement, Statement, Statement, Statement]
 
 test('a queued release promises no least wait behind a rollout that was widened', async (t) => {
   const harness = await openNode(t, network)

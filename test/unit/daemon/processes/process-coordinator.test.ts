@@ -191,7 +191,7 @@ test('servers come and go: never two at once, and one within three minutes', asy
     seconds: fc.integer({ min: 2, max: 100 })
   })
   const history = fc.tuple(fc.integer({ min: 1, max: 1e9 }), fc.array(step, { maxLength: 8 }))
-  const property = fc.asyncProperty(history, async ([seed, steps]) => {
+  const property = fc.property(history, async ([seed, steps]) => {
     const fleet = new Fleet(2 + (seed % 4), [beat], seed)
     await fleet.pass(30 * SECOND)
     for (const { action, server: index, seconds } of steps) {

@@ -174,7 +174,7 @@ test('each repeat has evidence of its own', async (t) => {
     app: fc.constantFrom('shows', 'hides', 'loops', 'broken'),
     runMs
   })
-  const property = fc.asyncProperty(worlds, async (world) => {
+  const property = fc.property(worlds, async (world) => {
     const { result, runs, failsProbe } = await play(world)
     const isEvident = ({ output, startMs }: (typeof runs)[number], index: number): boolean => {
       if (output !== noSocket && output !== mistakes.unknown) return output === refused
@@ -208,7 +208,7 @@ test('a good command outlasts an outage that it names, or that the app shows', a
     app: fc.constantFrom('shows', 'loops')
   })
   const earlier = fc.record({ outages: seconds(1, 1_200).map(since), words: fc.constant(noSocket) })
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.oneof(named, short, earlier),
     async (world) => (await play(world)).result === 'done'
   )
@@ -289,7 +289,7 @@ test('ten servers get through one lock, in one channel or in several', async (t)
     locked: fc.constantFrom(...lockErrors),
     holdMs: seconds(1, 20)
   })
-  const property = fc.asyncProperty(fleets, async ({ startsMs, channels, locked, holdMs }) => {
+  const property = fc.property(fleets, async ({ startsMs, channels, locked, holdMs }) => {
     const servers = startsMs.map((startMs, index) => ({ startMs, channel: `c${index % channels}` }))
     return (await playFleet(servers, locked, holdMs)).every(({ isDone }) => isDone)
   })

@@ -33,7 +33,7 @@ function statusAfter(...lines: readonly string[]): AppReport {
   return appStatus
 }
 
-test('lines are parsed regardless of chunk boundaries', (t) => {
+test('lines are parsed regardless of chunk boundaries', async (t) => {
   t.alike(parseAll('READY=1\nSTATUS=hello world=2\n'), ['READY=1', 'STATUS=hello world=2'])
   t.alike(parseAll('READY=1'), [], 'a partial line is buffered')
   const lines = new ControlLines()
@@ -41,7 +41,7 @@ test('lines are parsed regardless of chunk boundaries', (t) => {
   t.alike(lines.push(bytes('DY=1\nX'), 0), [{ key: 'READY', value: '1' }])
   const text = 'READY=1\nSTATUS=grün ☂\n\nOTA_STATE=primary\nOTA_METRIC=a:1\n'
   const whole = parseAll(text)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 9 })), (cuts) => {
       const parts = new ControlLines()
       const found: string[] = []
@@ -107,7 +107,7 @@ test('urgent messages pass during a flood', (t) => {
   t.is(more, urgentPerSecondMax - 2, 'they have their own limit')
 })
 
-test('arbitrary bytes yield only valid values (fuzz)', (t) => {
+test('arbitrary bytes yield only valid values (fuzz)', async (t) => {
   const line = fc.oneof(
     fc.string(),
     fc.constantFrom('READY=1', 'OTA_STATE=primary', 'OTA_METRIC=a:1e3', 'OTA_SUPPORTS=a,b'),
@@ -119,7 +119,7 @@ test('arbitrary bytes yield only valid values (fuzz)', (t) => {
     fc.array(line, { maxLength: 20 }).map((some) => bytes(some.join('\n') + '\n'))
   )
   let read = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(chunk, { maxLength: 20 }), fc.nat(), (chunks, stepMs) => {
       const lines = new ControlLines()
       let appStatus = emptyAppReport

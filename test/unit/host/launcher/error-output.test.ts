@@ -122,10 +122,10 @@ const alarming = fc.constantFrom(
   ...lines.failureWords
 )
 
-test("a job's data is never its result", (t) => {
+test("a job's data is never its result", async (t) => {
   const key = fc.constantFrom('level', 'msg', 'error', 'status', 'stack', 'event', 'toString')
   const data = fc.dictionary(key, fc.oneof(alarming, fc.constantFrom('error', 'failed', 50)))
-  fc.assert(
+  await fc.assert(
     fc.property(data, (payload) => {
       const json = JSON.stringify({ payload, level: 'info', msg: 'job done' })
       const logfmt = `payload=${JSON.stringify(JSON.stringify(payload))} level=info msg="job done"`
@@ -135,13 +135,13 @@ test("a job's data is never its result", (t) => {
   t.pass()
 })
 
-test('a line without a keyword would not have counted, and no line throws', (t) => {
+test('a line without a keyword would not have counted, and no line throws', async (t) => {
   const word = alarming.chain((text) => fc.constantFrom(...text.split(/\s+/)))
   const line = fc.oneof(
     fc.array(word, { maxLength: 6 }).map((words) => words.join(' ')),
     fc.json()
   )
-  fc.assert(
+  await fc.assert(
     fc.property(line, (text) => gradeOf(parseLogLine(text)) === 0 || errorKeyword.test(text)),
     { numRuns: 1_000 }
   )

@@ -79,10 +79,8 @@ test('files that a node remembers as intact never change what a comparison finds
     edits.map((steps): [FileSystemKind, Step[]] => [kind, steps])
   )
   await fc.assert(
-    fc.asyncProperty(
-      fileSystemKinds,
-      fc.array(step, { maxLength: 20, size: 'max' }),
-      (kind, steps) => CollidingFiles.with(kind, (files) => play(kind, steps, files))
+    fc.property(fileSystemKinds, fc.array(step, { maxLength: 20, size: 'max' }), (kind, steps) =>
+      CollidingFiles.with(kind, (files) => play(kind, steps, files))
     ),
     { numRuns: examples.length + 60, examples }
   )

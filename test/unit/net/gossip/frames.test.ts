@@ -46,8 +46,8 @@ test('a flipped bit yields another valid frame or an OtaError', (t) => {
   }
 })
 
-test('arbitrary bytes yield a canonical frame or an OtaError', (t) => {
-  assert(
+test('arbitrary bytes yield a canonical frame or an OtaError', async (t) => {
+  await assert(
     property(uint8Array({ maxLength: 300 }), nat(samples.length - 1), (bytes, index) => {
       const { roundTrip } = samples[index]!
       return refuses(() => roundTrip(bytes)) || toHex(roundTrip(bytes)) === toHex(bytes)

@@ -50,11 +50,11 @@ function play(days: readonly Day[], { isOldPeer = false, isAlone = false } = {})
 
 const rare = fc.integer({ min: 0, max: 7 }).map((draw) => draw === 0)
 
-test('the confirmed silence is never longer than the real one', (t) => {
+test('the confirmed silence is never longer than the real one', async (t) => {
   const day = fc.record({ isOnline: rare, restarts: rare, looks: rare })
   const days = fc.array(day, { minLength: 30, maxLength: 90 })
   const kind = fc.record({ isOldPeer: fc.boolean(), isAlone: fc.boolean() })
-  fc.assert(
+  await fc.assert(
     fc.property(days, kind, (history, options) =>
       play(history, options).every(({ confirmed, real }) => confirmed <= real)
     ),

@@ -48,9 +48,9 @@ test('good releases that resemble it stay', (t) => {
     t.is(upgraded(old).serve(next, 80 * MINUTE).view.state, 'not-measured', name)
 })
 
-test('a version stays if it holds a quarter of the connections, or drops no more than before', (t) => {
+test('a version stays if it holds a quarter of the connections, or drops no more than before', async (t) => {
   const count = fc.nat(2_000)
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.tuple(count, count, count, count),
       fc.boolean(),

@@ -105,7 +105,7 @@ test('windows without gaps are always open and have no closing time', (t) => {
   t.is(windowsAt([short], now, zoneOffset).changesMs, at('2024-01-07T23:00:00Z'))
 })
 
-test('windows agree with the reference implementation in every zone', (t) => {
+test('windows agree with the reference implementation in every zone', async (t) => {
   const window = record({
     days: integer({ min: 1, max: 127 }),
     startMinute: integer({ min: 0, max: 95 }).map((quarter) => quarter * 15),
@@ -120,7 +120,7 @@ test('windows agree with the reference implementation in every zone', (t) => {
     integer({ min: -96, max: 2 * 96 }).map((n) => at(text) + n * step)
   )
   for (const moments of [anywhere, near]) {
-    assert(
+    await assert(
       property(window, moments, (sample, nowMs) => {
         const { open, changesMs } = windowsAt([sample], nowMs, zoneOffset)
         if (open !== isOpenByScan(sample, nowMs)) return false
