@@ -158,7 +158,7 @@ export async function load<T>({ root }: Pick<Build, 'root'>, path: string): Prom
   return (await import(join(root, 'dist', 'lib', `${modulePath(root, path)}.js`))) as T
 }
 
-/** Compiles the release from git history on first use. It runs on today's dependencies. */
+/** Compiles the release from git history on first use. It runs on the last release's dependencies. */
 export async function released(release: Release): Promise<Build> {
   const root = join(repository, 'build', `released-${release.name}`)
   if (!existsSync(root)) compile(release, root)
@@ -180,7 +180,8 @@ function compile(release: Release, root: string): void {
   const cwd = mkdtempSync(`${root}-`)
   try {
     execFileSync('tar', ['-x'], { cwd, input: sources(release) })
-    symlinkSync(join('..', '..', 'node_modules'), join(cwd, 'node_modules'))
+    const install = join(repository, 'scripts', 'install-released-dependencies.sh')
+    symlinkSync(execFileSync(install, { encoding: 'utf8' }).trim(), join(cwd, 'node_modules'))
     const off = ['declaration', 'declarationMap', 'sourceMap'].flatMap((f) => [`--${f}`, 'false'])
     const tsc = join(repository, 'node_modules', '.bin', 'tsc')
     for (const project of ['.', 'lib/dashboard/page', 'lib/publisher/dashboard/page']) {
