@@ -15,6 +15,8 @@ import {
   ServiceWorld,
   type OutageHistory
 } from '../../support/histories/outage-history.ts'
+import { drawHistoryIn, networkKinds } from '../../support/histories/hardships.ts'
+import { play } from '../../support/histories/world.ts'
 
 const slow = { timeout: 600_000 }
 
@@ -215,5 +217,22 @@ test('a finding undoes no rollback, and blocks only one in stages', slow, async 
     const nodes = action === 'rollback' ? 2 : 1
     t.alike([violation, count('rollback: analysis regressed')], [null, nodes], action)
     t.is(count('rollback: completed') > 0, action === 'rollback')
+  }
+})
+
+test('a canary that goes back after failed rollbacks reports no pass', slow, async (t) => {
+  for (const kind of networkKinds) {
+    const { violation, trace } = await play({
+      ...drawHistoryIn(kind, 1_182),
+      hasLiar: false,
+      steps: [
+        { tag: 'release', quality: 'errors', via: 'laptop', startMs: SECOND, afterMs: 82 * SECOND },
+        { tag: 'outage', forMs: 5 * MINUTE, afterMs: 330 * SECOND },
+        { tag: 'heal', afterMs: 20 * MINUTE }
+      ]
+    })
+    t.is(violation?.message, undefined, kind)
+    const tried = trace.flatMap((line) => /(\S+) starts 2$/.exec(line)?.[1] ?? [])
+    t.is(new Set(tried).size, 1, 'the bad release stays on its canary')
   }
 })

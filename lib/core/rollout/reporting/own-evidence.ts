@@ -38,7 +38,6 @@ import {
 import { hasYieldedTurn, mayBeDamaged, mustWithdraw } from './withdrawal.ts'
 import { checkpoints, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
-import type { CanaryVerdict } from '../../cutover/guard/group-harm.ts'
 import {
   encodeResult,
   withdrawal,
@@ -259,10 +258,13 @@ function canaryOutcome(
  * Whether the node runs the release, and the rollout can still use its reports. If it has no record
  * of the upgrade, it has lost its journal, and observes the release from the beginning.
  */
-function runsAwaitedRelease({ input, facts }: RolloutContext, run: Run): boolean {
-  const { running } = input.node
-  const isOpen = isUnderWay(run) && !facts.superseded && !facts.aborted
-  return isOpen && running !== null && toHex(running) === facts.hex
+function runsAwaitedRelease(context: RolloutContext, run: Run): boolean {
+  const { superseded, aborted } = context.facts
+  return isUnderWay(run) && !superseded && !aborted && runsHere(context)
+}
+
+function runsHere({ input: { node }, facts }: RolloutContext): boolean {
+  return node.running !== null && toHex(node.running) === facts.hex
 }
 
 /** Allows one retry where a single node is decisive: small plans and first stages of up to four. */
@@ -306,9 +308,7 @@ function baselineOutcome(
   _: Run,
   enrolled: OwnEnrolment
 ): OutcomeUpdate | null {
-  const { running } = context.input.node
-  const hasSwitched = running !== null && toHex(running) === context.facts.hex
-  if (hasSwitched || runsNewerRelease(context.input, context.facts))
+  if (runsHere(context) || runsNewerRelease(context.input, context.facts))
     return { enrolment: { ...enrolled, isFinished: true }, evidence: [] }
   if (enrolled.restarts) return restartOutcome(context, enrolled)
   return checkpointOutcome(context, enrolled, { sinceMs: enrolled.enrolMs, tries: 0 })
@@ -355,7 +355,8 @@ function checkpointOutcome(
 ): OutcomeUpdate | null {
   const { input, wakeup } = context
   // Failing members must learn at once that the release is no fix, even if this app fails with them.
-  const hold = canaryVerdictOn(context) === 'failing' ? holdReport(enrolled) : null
+  const isFailing = runsHere(context) && input.node.canaryVerdict === 'failing'
+  const hold = isFailing ? holdReport(enrolled) : null
   if (hold !== null) return recordSuccess(context, enrolled, hold, tries)
   if (isOutcomeDeferred(context, enrolled)) return null
   const { loopedMs = null, isBad = false } = input.node.health ?? {}
@@ -453,6 +454,8 @@ function dueSuccessReport(
   passed: number,
   sinceMs: number
 ): SuccessReport | null {
+  // After a rollback, the old version's health says nothing about the release.
+  if (!runsHere(context)) return null
   const outcome = analysisOutcome(context)
   if (outcome !== 'measured' && outcome !== 'unmeasured') return null
   if (isUnproven(context) || hasUnexplainedFailure(context)) return null
@@ -467,7 +470,7 @@ function dueSuccessReport(
   const isEarly = outcome === 'measured' || wasObservedLongEnough(context, sinceMs)
   const reached = reachedSeq(context, isTooEarly ? reportSeq.watch : passed, isEarly)
   if (reached === 0) return null
-  const verdict = canaryVerdictOn(context)
+  const verdict = context.input.node.canaryVerdict ?? 'passed'
   if (verdict !== 'passed') return verdict === 'waiting' ? null : holdReport(enrolled)
   const mark = outcome === 'measured' && !isAbstaining(context) ? 'measured' : undefined
   const seq = mark === enrolled.mark ? reached : Math.max(reached, next)
@@ -478,11 +481,6 @@ function dueSuccessReport(
 function holdReport({ arm, mark, seq }: OwnEnrolment): SuccessReport | null {
   const mayHold = arm === 'canary' && mark !== 'held' && seq < lastHoldSeq
   return mayHold ? { seq: seq + 1, mark: 'held' } : null
-}
-
-function canaryVerdictOn({ input, facts }: RolloutContext): CanaryVerdict {
-  const { running, canaryVerdict = 'passed' } = input.node
-  return running !== null && toHex(running) === facts.hex ? canaryVerdict : 'passed'
 }
 
 function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
