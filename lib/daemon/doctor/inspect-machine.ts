@@ -148,14 +148,10 @@ async function inspectSystemd(home: string): Promise<MachineFacts['systemd']> {
   for (const name of await fs.readdir(unitFolder).catch(() => [])) {
     if (!name.startsWith('ota-node@') || !name.endsWith('.service')) continue
     const text = await fs.readFile(join(unitFolder, name), 'utf8').catch(() => '')
-    if (new RegExp(`--home "?${escapeRegExp(home)}"?(?: |$)`, 'm').test(text))
+    if (new RegExp(`--home "?${RegExp.escape(home)}"?(?: |$)`, 'm').test(text))
       return { runs, unit: name }
   }
   return { runs, unit: null }
-}
-
-function escapeRegExp(text: string): string {
-  return text.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&')
 }
 
 function readOpenFileLimit(pid: number | null): number | null {

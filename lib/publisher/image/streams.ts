@@ -3,11 +3,11 @@ import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { pipeline, Readable } from 'node:stream'
-import { createGunzip } from 'node:zlib'
-import { alloc, concat, copy, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { createGunzip, createZstdDecompress } from 'node:zlib'
+import { alloc, concat, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
-import { KIB, MIB } from '../../core/base/units.ts'
+import { MIB } from '../../core/base/units.ts'
 import { errnoOf, onDisk } from '../../host/system/system-errors.ts'
 import { badImage } from './errors.ts'
 
@@ -100,6 +100,8 @@ const signatures = [
   [/^425a683[1-9]314159/, 'bzip2']
 ] as const
 
+const decoders = { gzip: createGunzip, zstd: createZstdDecompress }
+
 type Compression = (typeof signatures)[number][1]
 
 /** Judges by content, since `docker save` records no media types. */
@@ -116,10 +118,9 @@ export async function* decompress(range: FileRange): AsyncGenerator<Bytes> {
   const chunks = readRange(range)
   try {
     if (compression === null) yield* chunks
-    else if (compression === 'zstd') yield* unzstd(chunks)
     // The iterator throws the pipeline's error.
-    else if (compression === 'gzip')
-      yield* pipeline(toStream(chunks), createGunzip({ chunkSize: MIB }), noop)
+    else if (compression === 'gzip' || compression === 'zstd')
+      yield* pipeline(toStream(chunks), decoders[compression]({ chunkSize: MIB }), noop)
     else yield* filter(compression, chunks)
   } catch (cause) {
     if (isOtaError(cause)) throw cause
@@ -129,22 +130,6 @@ export async function* decompress(range: FileRange): AsyncGenerator<Bytes> {
 
 function toStream(chunks: Chunks): Readable {
   return Readable.from(chunks, { objectMode: false })
-}
-
-/** Node has no zstd before version 22.15. */
-async function* unzstd(chunks: Chunks): AsyncGenerator<Bytes> {
-  const { Decompress } = await import('fzstd')
-  const output: Bytes[] = []
-  const decoder = new Decompress((data) => output.push(data))
-  for await (const chunk of chunks) {
-    // Small steps bound the memory that highly compressed data takes.
-    for (let offset = 0; offset < chunk.byteLength; offset += 16 * KIB) {
-      decoder.push(copy(chunk.subarray(offset, offset + 16 * KIB)))
-      yield* output.splice(0)
-    }
-  }
-  decoder.push(alloc(0), true)
-  yield* output
 }
 
 async function* filter(program: string, chunks: Chunks): AsyncGenerator<Bytes> {
