@@ -1,5 +1,5 @@
 import * as fs from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join } from 'node:path'
 
 export const repository = join(import.meta.dirname, '..', '..', '..')
 
@@ -8,12 +8,14 @@ export function template(name: string): string {
   return fs.readFileSync(join(repository, 'scripts/package/files', name), 'utf8')
 }
 
-/** The regular files below a folder, relative to it and sorted. */
+/** The regular files below a folder, relative to it and sorted. Node's `recursive` would follow links. */
 export function listFiles(folder: string): readonly string[] {
   return fs
-    .readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => relative(folder, join(parentPath, name)))
+    .readdirSync(folder, { withFileTypes: true })
+    .flatMap((entry) => {
+      if (!entry.isDirectory()) return entry.isFile() ? [entry.name] : []
+      return listFiles(join(folder, entry.name)).map((name) => join(entry.name, name))
+    })
     .toSorted()
 }
 

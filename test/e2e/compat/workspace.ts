@@ -256,10 +256,6 @@ export class Workspace {
     delete process.env['COMPAT_TRAFFIC']
     delete process.env['COMPAT_CLOCK_OFFSET']
     delete process.env['COMPAT_SKIPPED']
-    // Installed releases are read-only.
-    for (const entry of fs.readdirSync(this.root, { recursive: true, withFileTypes: true })) {
-      if (entry.isDirectory()) fs.chmodSync(join(entry.parentPath, entry.name), 0o700)
-    }
     removeTree(this.root)
   }
 }

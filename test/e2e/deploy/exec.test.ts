@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import test, { type TestContext } from 'brittle'
+import { listFiles } from '../../../scripts/package/files.ts'
 import { runtimeFolder } from '../../../lib/host/container/job.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { createHome, outputAs } from '../../../lib/host/sandbox/privileges/home-access.ts'
@@ -140,8 +141,7 @@ test('a private release is closed to other users', { ...slow, skip: !isRoot }, a
   const node = await createNode(t)
   /** Tries every file by its name, since the folders cannot be listed. */
   const readable = async (user = stranger): Promise<string> => {
-    const entries = fs.readdirSync(node.home, { recursive: true, withFileTypes: true })
-    const files = entries.flatMap((one) => (one.isFile() ? [join(one.parentPath, one.name)] : []))
+    const files = listFiles(node.home).map((file) => join(node.home, file))
     const shipped = files.filter((file) => !file.includes('/runtime/'))
     const script = 'for file; do if [ -r "$file" ]; then basename "$file"; fi; done'
     return (await outputAs(user, ['sh', '-c', script, 'sh', ...shipped])) ?? 'failed'
