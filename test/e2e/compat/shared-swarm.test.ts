@@ -1,7 +1,9 @@
 // An app with the library of 0.33.0 and one with this version share a connection.
+import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import test from 'brittle'
+import type Corestore from 'corestore'
 import type { subscribe } from '../../../lib/index.ts'
 import { LoopbackPublisher } from '../../support/library/loopback-publisher.ts'
 import { AppConnection, PeerApp } from '../../support/library/peer-app.ts'
@@ -13,9 +15,15 @@ test('old and new apps exchange releases on a shared swarm', { timeout: 540_000 
   const { root } = await released(lastRelease)
   const entry = pathToFileURL(join(root, 'dist/lib/index.js')).href
   const library = (await import(entry)) as { subscribe: typeof subscribe }
+  // The app that has upgraded Upswell has kept its own Corestore.
+  const Store = createRequire(entry)('corestore') as typeof Corestore
   const publisher = await LoopbackPublisher.create(t)
-  const old = new PeerApp(publisher, 'old', { sharesStore: true, subscribe: library.subscribe })
-  const current = new PeerApp(publisher, 'new', { sharesStore: true })
+  const old = new PeerApp(publisher, 'old', {
+    sharesStore: true,
+    Store,
+    subscribe: library.subscribe
+  })
+  const current = new PeerApp(publisher, 'new', { sharesStore: true, Store })
   t.teardown(() => Promise.all([old.close(), current.close()]), { order: 0 })
   let seq = 0
   const exchange = async (connection: AppConnection, what: string): Promise<void> => {

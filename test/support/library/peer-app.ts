@@ -44,6 +44,8 @@ interface AppOptions {
   readonly sharesStore: boolean
   /** Another build's function. */
   readonly subscribe?: typeof subscribe
+  /** The app's own version of Corestore. */
+  readonly Store?: typeof Corestore
   readonly more?: Partial<SubscribeOptions>
 }
 
@@ -58,7 +60,7 @@ export class PeerApp {
 
   constructor(publisher: LoopbackPublisher, name: string, options: AppOptions) {
     this.folder = publisher.folder(name)
-    this.store = new Corestore(`${this.folder}/store`)
+    this.store = new (options.Store ?? Corestore)(`${this.folder}/store`)
     this.#publisher = publisher
     this.#options = options
   }
