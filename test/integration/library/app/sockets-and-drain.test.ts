@@ -227,7 +227,11 @@ test('HTTP/2: open streams are answered, and their connection takes no new ones'
   await allHere
   const drained = drain(server, { lingerMs: 50, drainMaxMs: 60_000 })
   await goaway
-  await t.exception(() => client.request({ ':path': '/late' }), /GOAWAY/, 'new streams are refused')
+  await t.exception(
+    once(client.request({ ':path': '/late' }), 'response'),
+    /GOAWAY/,
+    'new streams are refused'
+  )
   for (const stream of streams) stream.end(`answer ${stream.id}`)
   const bodies = await Promise.all(answers)
   t.is(bodies.filter((body) => body.startsWith('answer ')).length, 100)
