@@ -36,6 +36,8 @@ test('seeds that once failed pass', { timeout }, async (t) => {
   t.is((await play(drawHistory(1278))).violation?.message, undefined, 'seed 1278')
   // A server that was behind before it left an aborted release, and stayed so.
   t.is((await play(drawHistory(1360))).violation?.message, undefined, 'seed 1360')
+  // A newcomer in an outage, which took idle servers for gone and tried an abandoned release.
+  t.is((await play(drawHistory(1717))).violation?.message, undefined, 'seed 1717')
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)

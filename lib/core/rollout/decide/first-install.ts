@@ -41,10 +41,14 @@ export function firstRelease(state: DecisionState): ReleaseFacts | null {
   // An import is the operator's choice. It may be older only if there is no peer to ask.
   const isChosen = imported !== undefined && (newer.includes(imported) || input.network.peers === 0)
   if (isChosen && !hasFailed(input, imported)) return imported
+  const hasStartFailed = input.node.sources?.hasStartFailed === true
+  // Nodes repeat their presence only during a rollout. Once the newest has stopped, silence says nothing.
+  const isQuiet = hasStartFailed && unstopped.at(-1) !== meant.at(-1)
+  const silenceMs = isQuiet ? Infinity : missedPresenceMax * presenceIntervalMs
   // A node that runs the release can supply it, and will try any newer one in its rollout.
-  if (isServed(input, wanted)) return wanted
+  if (isServed(input, wanted, silenceMs)) return wanted
   // Seeders keep only recent releases, and a fleet in which no node works needs the newest fix.
-  const others = input.node.sources?.hasStartFailed === true ? newer.slice(-1) : newer
+  const others = hasStartFailed ? newer.slice(-1) : newer
   return leastRecentlyFailed(input, isPermitted(wanted) ? [wanted, ...others] : others) ?? wanted
 }
 
@@ -97,15 +101,17 @@ function hasWaitedWithoutFailure({ builder, wakeup }: DecisionState, facts: Rele
   )
 }
 
-/** Whether a node that is online runs the release. */
-function isServed({ network, pool, nowMs }: DecideInput, { hex }: ReleaseFacts): boolean {
+/** Whether the release runs on a node that has neither left nor been silent for `silenceMs`. */
+function isServed(
+  { network, pool, nowMs }: DecideInput,
+  { hex }: ReleaseFacts,
+  silenceMs: number
+): boolean {
   return (
     network.peers > 0 &&
     [...pool.presence.values()].some(
       ({ running, state, heardMs }) =>
-        state !== 'left' &&
-        hex.startsWith(running) &&
-        nowMs < heardMs + missedPresenceMax * presenceIntervalMs
+        state !== 'left' && hex.startsWith(running) && nowMs < heardMs + silenceMs
     )
   )
 }
