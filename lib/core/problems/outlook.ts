@@ -21,6 +21,7 @@ const spreading = new Set<Remedy['kind']>([
   'resume',
   'revoke',
   'node-apply',
+  'node-clear',
   'node-unhold'
 ])
 

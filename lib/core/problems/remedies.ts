@@ -157,5 +157,5 @@ function undoOwnRollback(subject: Subject): readonly Remedy[] {
   const isRejected = node.state === 'held' && node.reason?.code === 'operator'
   if (!isRejected || node.target !== release || isAborted === true || isPaused === true) return []
   const purpose = `if the rollback is the cause, to start ${labelOf(channel, release)} again`
-  return [onNode(subject, purpose, { kind: 'node-apply', release })]
+  return [onNode(subject, purpose, { kind: 'node-clear', release })]
 }

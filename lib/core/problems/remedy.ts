@@ -13,7 +13,7 @@ type OperatorAction =
     }
   | { readonly kind: 'restart-service' | 'set-clock' | 'list-ports' }
   | { readonly kind: 'node-logs'; readonly process?: string }
-  | { readonly kind: 'node-apply'; readonly release: string }
+  | { readonly kind: 'node-apply' | 'node-clear'; readonly release: string }
   | { readonly kind: 'node-stop-run'; readonly process: string }
   | { readonly kind: 'node-listen'; readonly listener: string }
 
@@ -98,6 +98,8 @@ function argvOf(action: Action): readonly string[] {
       return onNode('logs', ...processFlag(action.process))
     case 'node-apply':
       return onNode('apply', shortId(action.release), '--now')
+    case 'node-clear':
+      return onNode('quarantine', 'clear', shortId(action.release), '--force')
     case 'node-stop-run':
       return onNode('stop-run', action.process)
     case 'node-listen':

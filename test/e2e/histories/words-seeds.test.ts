@@ -9,6 +9,8 @@ import {
 const slow = { timeout: 600_000 }
 
 const seeds = [
+  [186, 'the rollout is about to halt, so no hint may name `apply`'],
+  [657, "an operator's rollback is undone"],
   [91, 'requests had failed before a long outage of the probe'],
   [437, "a route fails from the first request after the signers' rollback"],
   [440, 'an outage ends after another release has replaced the analysed one'],

@@ -2,7 +2,7 @@
  * Operator commands that act on the cutover state machine. An event it ignores becomes an error.
  */
 import { OtaError } from '../../../core/base/errors.ts'
-import { equal, type Bytes } from '../../../core/base/bytes.ts'
+import type { Bytes } from '../../../core/base/bytes.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
@@ -13,7 +13,7 @@ import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
-import { isNotifyOnly, type NodeSnapshot } from '../views/snapshot.ts'
+import { isAboutToHalt, isNotifyOnly, type NodeSnapshot } from '../views/snapshot.ts'
 import { applyRefusal } from '../views/apply-refusal.ts'
 import { explainRelease } from '../views/why.ts'
 import type { WhyView } from '../views/views.ts'
@@ -209,12 +209,6 @@ export async function applyRelease(
   if (options.now && waits === null && isHealthyTrial(executor.state))
     await executor.dispatch({ tag: 'keep' })
   return { release: name, waits }
-}
-
-/** No command starts such a release, although `--now` disregards any other state of the gate. */
-function isAboutToHalt({ decision }: NodeSnapshot, id: Bytes): boolean {
-  const { phase, release = null } = decision?.view ?? {}
-  return phase === 'pending-halt' && release !== null && equal(release, id)
 }
 
 /** A timer may approve or hasten whatever release is due, and must not restart a failed one each time. */

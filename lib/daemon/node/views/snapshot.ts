@@ -1,4 +1,4 @@
-import { toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { rolloutsOf } from '../../../core/evidence/rollouts.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import type { LauncherView } from '../../../host/launcher/types.ts'
@@ -45,4 +45,10 @@ export interface NodeSnapshot {
 export function isNotifyOnly({ authorityInput, options }: NodeSnapshot, id: Bytes): boolean {
   const releaseLevel = rolloutsOf(authorityInput.trustState).get(toHex(id))?.policy.mode.level
   return options.level === 'notify' || releaseLevel === 'notify'
+}
+
+/** No command starts such a release, although `--now` disregards any other state of the gate. */
+export function isAboutToHalt({ decision }: NodeSnapshot, id: Bytes): boolean {
+  const { phase, release = null } = decision?.view ?? {}
+  return phase === 'pending-halt' && release !== null && equal(release, id)
 }

@@ -256,7 +256,7 @@ export interface WhyView {
   readonly queued?: QueuedView
   /** A suggested action when waiting may not be enough. */
   readonly hint?: string
-  /** Set if `ota-node apply` would refuse the release. */
+  /** Set if `ota-node apply` would refuse the release, or its rollout is about to halt. */
   readonly isApplyRefused?: true
 }
 

@@ -27,7 +27,7 @@ import { mayRequestRetry } from '../../../core/cutover/quarantine.ts'
 import { drawProof } from '../../../core/trust/queries/draw-proof.ts'
 import { queuedView, queueText } from './queued-release.ts'
 import { isApplyRefused } from './apply-refusal.ts'
-import { isNotifyOnly, type NodeSnapshot } from './snapshot.ts'
+import { isAboutToHalt, isNotifyOnly, type NodeSnapshot } from './snapshot.ts'
 import type { ConditionView, FetchView, PositionView, WhyView } from './views.ts'
 import { artifactsFor } from '../../../core/records/authority/platforms.ts'
 import { includesId } from '../../../core/rollout/state/input.ts'
@@ -64,10 +64,12 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
   const queued = requested === null ? queuedView(snapshot) : null
   const reason = isRunning ? runningText(label, conditions) : (progress ?? first?.text ?? label)
   const mayRetry = mayRequestRetry(state, release)
-  const isRefused = isApplyRefused(conditions, {
-    mayRetry,
-    isNotifyOnly: isNotifyOnly(snapshot, id)
-  })
+  const isRefused =
+    isAboutToHalt(snapshot, id) ||
+    isApplyRefused(conditions, {
+      mayRetry,
+      isNotifyOnly: isNotifyOnly(snapshot, id)
+    })
   return {
     release,
     label,

@@ -30,7 +30,7 @@ interface Hint {
 }
 
 const commandPattern =
-  /ota-(?:publish|node) [a-z-]+(?: (?:--to \w+|--exclude \w+|--[a-z-]+|[a-z\d]{8}\b|server-\d+))*/g
+  /ota-(?:publish|node) [a-z-]+(?: (?:clear|--to \w+|--exclude \w+|--[a-z-]+|[a-z\d]{8}\b|server-\d+))*/g
 
 export function hintsOf(screen: Screen): readonly Hint[] {
   return screen.lines.flatMap((line) =>
@@ -39,7 +39,7 @@ export function hintsOf(screen: Screen): readonly Hint[] {
 }
 
 const changesSomething =
-  /^ota-(?:publish (?:abort|widen|resume|rollback)|node (?:apply|rollback|unhold))/
+  /^ota-(?:publish (?:abort|widen|resume|rollback)|node (?:apply|rollback|unhold|quarantine clear))/
 /** A node may not have heard of a statement yet. */
 const gossipMs = 10 * SECOND
 /** A download, a turn, and the start timeout of a switch that is under way. */
@@ -54,6 +54,8 @@ export class HintReader {
   readonly #random: SeededRandom
   /** When the reader runs each command, if it is still suggested then. */
   readonly #dueMs = new Map<string, number>()
+  /** Since when each command has been suggested without a break. */
+  #shownMs = new Map<string, number>()
   /** Since when each suggested command would be refused, or have no effect. */
   #idleMs = new Map<string, number>()
   #expected: { readonly hint: Hint; readonly byMs: number; readonly isMet: () => boolean }[] = []
@@ -92,10 +94,13 @@ export class HintReader {
         world.fail('hint', hint.screen, `${obstacles.get(id)}: ${hint.line}`)
     }
     this.#idleMs = idleMs
+    this.#shownMs = new Map(hints.map(idOf).map((id) => [id, this.#shownMs.get(id) ?? nowMs]))
     if (!world.changes.followsHints || this.isWaiting || this.#commands >= commandsMax) return
     return hints
       .filter((hint) => changesSomething.test(hint.command) && !idleMs.has(idOf(hint)))
-      .find((hint) => nowMs >= this.#dueMsOf(hint))
+      .find(
+        (hint) => nowMs >= Math.max(this.#dueMsOf(hint), this.#shownMs.get(idOf(hint))! + SECOND)
+      )
   }
 
   async run(hint: Hint): Promise<void> {
@@ -224,7 +229,12 @@ export class HintReader {
     let refusal: string | null = null
     if (verb === 'apply') refusal = await this.#apply(hint, server)
     else if (verb === 'unhold') await server.setHold(false)
-    else {
+    else if (verb === 'quarantine') {
+      const cleared = this.#releaseOf(hint)!
+      await server.node.clear(cleared.name)
+      world.rejecting.delete(server)
+      this.#expect(hint, beginMs, () => hasBegun(server, cleared, fromMs))
+    } else {
       world.rejecting.add(server)
       const answer = await world.answerOf(server.node.rollback())
       if (typeof answer === 'string') refusal = answer

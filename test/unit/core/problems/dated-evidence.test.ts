@@ -86,10 +86,12 @@ test('a switch is undone first only if the trouble has followed it', (t) => {
   t.alike(hintsOn('two', 48 * HOUR), [logs, back])
 })
 
-test("an operator's rollback that fails requests is undone by apply", (t) => {
+test("an operator's rollback that fails requests is undone by clearing the quarantine", (t) => {
   const fields = { state: 'held', reason: statusReason('operator', ''), target: 'two' }
   const { hints } = problemOf([failing('one', fields)], completed('two'))
-  t.ok(hints[0]!.endsWith('to start 2.0.0 again, on the server: ota-node apply two --now'))
+  t.ok(
+    hints[0]!.endsWith('to start 2.0.0 again, on the server: ota-node quarantine clear two --force')
+  )
 })
 
 const first: ChangeFacts = {
