@@ -314,14 +314,19 @@ function stall(facts: OutlookFacts): Need | null {
     return null
   const waiting = nodes.filter((node) => node.target === release && node.reason?.code !== 'place')
   const unable = waiting.filter(({ state }) => state === 'failed' || state === 'waiting')
-  // After an outage, such a node tries the release again by itself.
-  if (unable.some((node) => worksAgain(node) && node.faults?.diagnosis?.shared)) return null
+  if (unable.some(retriesAfterOutage)) return null
   const own = problems.filter(({ node }) => unable.some(({ key }) => key === node?.key))
   const look = own[0]?.remedies.slice(0, 1) ?? []
   // Older nodes do not say that a wait is for a block height, where an abort would stop the chain.
   const ends = waiting.some(({ faults }) => isBusy(faults?.waiting)) ? [] : [stop]
   const text = describeStall(facts, isAwaited ? [] : unable)
   return { cause: 'stalled', text, remedies: [...look, showNodes, ...ends] }
+}
+
+/** Whether an outage, which is over or still shows in the app's output, has kept the node from the release. */
+function retriesAfterOutage(node: NodeFacts): boolean {
+  const { diagnosis, outage } = node.faults ?? {}
+  return Boolean(diagnosis?.shared) && (worksAgain(node) || Boolean(outage?.error))
 }
 
 /** A node that has failed is listed as a problem with its reason, but one that lacks a condition is not. */

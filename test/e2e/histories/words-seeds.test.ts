@@ -9,6 +9,7 @@ import {
 const slow = { timeout: 600_000 }
 
 const seeds = [
+  [971, 'an outage that began under a release keeps its rollback from starting'],
   [186, 'the rollout is about to halt, so no hint may name `apply`'],
   [657, "an operator's rollback is undone"],
   [91, 'requests had failed before a long outage of the probe'],
