@@ -1,4 +1,4 @@
-/** Fetches the Debian systems that the packages are tested on. They are cached in `build/`. */
+/** Fetches the Debian systems and foreign Node builds that the packages are tested on. They are cached in `build/`. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'

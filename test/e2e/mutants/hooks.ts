@@ -1,3 +1,4 @@
+/** Plants a mutant while the product is loaded, with a module hook. */
 import { registerHooks } from 'node:module'
 import type { Mutant } from './mutant.ts'
 import { applyEdit } from './mutants.ts'

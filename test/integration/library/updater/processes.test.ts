@@ -150,7 +150,7 @@ test('an unsuitable runtime or bundle is named', socketTimeout, async (t) => {
     '',
     "Object.defineProperty(process.versions, 'napi', { value: '9' })"
   )
-  t.ok(old.err.includes('needs Node 26'), old.err)
+  t.ok(old.err.includes('needs Node 26') && old.err.includes('HOST_UNSUPPORTED'), old.err)
   const outfile = join(folder, 'launcher.mjs')
   const stdin = { contents: launcher({ folder }, '', entry.pathname), resolveDir: folder }
   buildSync({ stdin, outfile, bundle: true, platform: 'node', format: 'esm', logLevel: 'error' })
