@@ -196,7 +196,7 @@ export async function hashBundle(disk: Disk, bundle: string): Promise<Bytes> {
   if (size === 0) throw new OtaError('INCOMPLETE', `there is no bundle ${bundle}`)
   if (size <= bundleBytesMax) return await hashFile(disk, bundle, size)
   const text = `the bundle has ${size} bytes, at most ${bundleBytesMax}`
-  throw new OtaError('OVER_LIMIT', text, { hint: 'bundle a shorter history, or a folder' })
+  throw new OtaError('OVER_LIMIT', text, { hint: 'leave large files out of the source' })
 }
 
 function requireSigned(label: string, have: Bytes, need: Bytes): void {
@@ -274,7 +274,8 @@ const multipleRefsExit = 93
 
 /**
  * Arguments: the program, the folder for the files. Prints commit, date and listing. All objects
- * are checked before the first file is written, and every file gets the date of the commit.
+ * are checked before the first file is written, and every file gets the date of the commit. The
+ * bundle need not have the commit's parents.
  */
 const openScript = `
 set -eu
@@ -282,8 +283,9 @@ git=$1 tree=$2
 "$git" init --quiet --template=
 refs=$("$git" bundle unbundle /bundle)
 [ "$(printf '%s\\n' "$refs" | wc -l)" = 1 ] || exit ${multipleRefsExit}
-"$git" fsck --full --strict --no-dangling --no-progress >&2
 commit=$("$git" rev-parse --verify "\${refs%% *}^{commit}")
+echo "$commit" >"$GIT_DIR/shallow"
+"$git" fsck --full --strict --no-dangling --no-progress >&2
 date=$("$git" show --no-patch --format=%ct "$commit")
 printf '%s\\n%s\\n' "$commit" "$date"
 "$git" ls-tree -r -z --full-tree "$commit"

@@ -58,7 +58,8 @@ export interface GitBundleOptions {
 }
 
 /**
- * Writes a git bundle with one ref: the tag, or HEAD by default. A folder becomes a single commit
+ * Writes a git bundle with one ref and one commit: the tag, or HEAD by default. Earlier commits are
+ * left out, because they may hold secrets that have since been deleted. A folder becomes a commit
  * that depends only on its files. Throws `USAGE` for a missing repository, tag or commit, and
  * `CANNOT_BUILD` without git.
  */
@@ -81,7 +82,7 @@ export async function makeBundle(from: GitBundleSource, options: GitBundleOption
     const { repository, name } = from
     const ref = name === null ? 'HEAD' : `refs/tags/${name}`
     const inRepository = ['-C', repository]
-    await run([
+    const commit = await run([
       ...inRepository,
       'rev-parse',
       '--quiet',
@@ -89,7 +90,9 @@ export async function makeBundle(from: GitBundleSource, options: GitBundleOption
       '--end-of-options',
       `${ref}^{commit}`
     ])
-    await run([...inRepository, 'bundle', 'create', '--quiet', file, ref])
+    const env = { GIT_SHALLOW_FILE: `${scratch}/shallow` }
+    await fs.writeFile(env.GIT_SHALLOW_FILE, commit)
+    await run([...inRepository, 'bundle', 'create', '--quiet', file, ref], env)
   } catch (cause) {
     if (cause instanceof OtaError && cause.code === 'USAGE') throw noSource(from, cause)
     throw cause

@@ -120,6 +120,43 @@ test('two builds in two folders give one digest', { skip }, async (t) => {
 })
 
 test(
+  'a bundle has one commit and no earlier file, also from a shallow clone',
+  { skip },
+  async (t) => {
+    const folder = await t.tmp()
+    const [repository, shallow] = [join(folder, 'repository'), join(folder, 'shallow')]
+    const first = createRepository(repository, { ...sourceFiles, 'dump.sql': 'a password' })
+    const dump = git(repository, 'rev-parse', 'HEAD:dump.sql').trim()
+    git(repository, 'rm', '--quiet', 'dump.sql')
+    git(repository, 'commit', '--quiet', '--message', 'two')
+    git(repository, 'tag', '--annotate', '--message', 'v2', 'v2')
+    git(folder, 'clone', '--quiet', '--depth', '1', `file://${repository}`, shallow)
+    const commit = git(repository, 'rev-parse', 'HEAD').trim()
+    const open = async (bundle: string) => {
+      const workspace = newWorkspace(folder)
+      const { facts } = await openSource(workspace, bundle, null)
+      const inWorkspace = ['-c', 'safe.directory=*', '--git-dir', join(workspace.folder, 'git')]
+      const objects = git(
+        folder,
+        ...inWorkspace,
+        'cat-file',
+        '--batch-all-objects',
+        '--batch-check'
+      )
+      return [facts.commit, objects.includes(first), objects.includes(dump)]
+    }
+    for (const from of [repository, shallow]) {
+      for (const name of ['v2', null]) {
+        const bundle = await bundled(folder, { tag: 'git', repository: from, name })
+        t.alike(await open(bundle), [commit, false, false])
+      }
+    }
+    git(repository, 'bundle', 'create', '--quiet', join(folder, 'whole'), 'v2')
+    t.alike(await open(join(folder, 'whole')), [commit, true, true], 'a bundle with history opens')
+  }
+)
+
+test(
   'a folder yields the same commit at any path, and signed source facts are enforced',
   { skip },
   async (t) => {

@@ -34,6 +34,8 @@ import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { artifactOf } from '../../../publisher/pack/pack.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
 
+const olderBuildersNote = `${needsUpswell('building a commit without its history', '0.34.0')}: an older node downloads the finished files`
+
 /**
  * `pack --source` and `pack --git`: bundles a source and validates it as builders will. `--into`
  * also builds it.
@@ -57,6 +59,7 @@ export async function packFromSource(context: CommandContext): Promise<CommandRe
     const secrets = await findSecrets(publisher.disk, tree, manifest)
     await checkSource(context, publisher, from, { manifest, secrets })
     await warnOfOlderBuilders(context, publisher, tree)
+    if (from.tag === 'git') out.note(olderBuildersNote)
     if (!context.dryRun) await cacheSource(publisher, source, { bundle, tree })
     const built =
       into === null
