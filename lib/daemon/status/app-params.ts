@@ -38,7 +38,7 @@ export async function previewParamsChange(
     const ota = await readOtaJson(disk, home.tree(release))
     if (ota.params.size === 0) return null
     const before = running === null ? null : await paramsOf(disk, home, running)
-    const next = await resolveParams(disk, home, { release, ota, from: running })
+    const next = await resolveParams(disk, home, { release, ota })
     return { changes: describeChanges(before ?? new Map(), next), refused: null }
   } catch (error) {
     if (isOtaError(error)) return { changes: [], refused: error.message }

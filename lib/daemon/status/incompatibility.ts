@@ -29,8 +29,8 @@ export async function explainIncompatibility(
     const ota = await readOtaJson(disk, home.tree(release))
     checkEligibility(ota, local, facts)
     await runners.accepting(ota).createSpec({ release, ota }, local, { disk, home })
+    await resolveParams(disk, home, { release, ota })
     const pointer = await home.pointer()
-    await resolveParams(disk, home, { release, ota, from: pointer?.release ?? null })
     const { schema, from } = ota.state
     // A generation keeps its name when the app converts its own data.
     const running = pointer && (await orNull(() => readOtaJson(disk, home.tree(pointer.release))))

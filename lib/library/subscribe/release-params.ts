@@ -1,8 +1,8 @@
 /** Reads and caches the parameters of fetched releases. */
-import { fromText, toText } from '../../core/base/bytes.ts'
+import { toText } from '../../core/base/bytes.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
-import { decodeParams, encodeParams, keepParams } from '../../core/records/ota-json/params.ts'
+import { decodeParams, encodeParams } from '../../core/records/ota-json/params.ts'
 import type { ParamValue } from '../../core/records/ota-json/types.ts'
 
 /** Parameter JSON by release id, newest last. */
@@ -15,26 +15,15 @@ const releasesKept = 4
 export type ReleaseParams = Readonly<Record<string, ParamValue>>
 
 /**
- * The effective parameters of the release in `folder`, as JSON: its `params.json`, or else the
- * current values that its schema declares. Null if it declares none. Throws `BAD_TREE` if a value
- * violates the schema.
+ * The parameters of the release in `folder`, as JSON. Null if it declares none. Throws `BAD_TREE` if
+ * a value violates the schema.
  */
-export async function readParams(
-  disk: Disk,
-  folder: string,
-  currentText: string | null
-): Promise<string | null> {
+export async function readParams(disk: Disk, folder: string): Promise<string | null> {
   const declared = await disk.read(`${folder}/ota.json`)
   if (declared === null) return null
   const { params } = decodeOtaJson(declared)
   if (params.size === 0) return null
-  const paramsFile = await disk.read(`${folder}/params.json`)
-  const current = currentText === null ? null : fromText(currentText)
-  return toText(
-    encodeParams(
-      paramsFile === null ? keepParams(current, params) : decodeParams(paramsFile, params)
-    )
-  )
+  return toText(encodeParams(decodeParams(await disk.read(`${folder}/params.json`), params)))
 }
 
 export function withParams(

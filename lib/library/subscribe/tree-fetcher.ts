@@ -57,9 +57,8 @@ export class TreeFetcher {
     const staging = stagingPath(path, toHex(identity.pair.key).slice(0, 8))
     await disk.remove(staging)
     const storeParams = async (folder: string): Promise<void> => {
-      const { params, running } = memory.value
       try {
-        const text = await readParams(disk, folder, params[running ?? ''] ?? null)
+        const text = await readParams(disk, folder)
         // After `close`, the state file may belong to another subscription.
         request.signal?.throwIfAborted()
         memory.set({ params: withParams(memory.value.params, release, text) })

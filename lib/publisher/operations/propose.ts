@@ -22,7 +22,8 @@ import {
   type ChannelCount,
   type FleetSize
 } from '../members/fleet-size.ts'
-import { refuseOtherApp } from '../guards/app-name.ts'
+import { currentRelease, refuseOtherApp } from '../guards/app-name.ts'
+import { refuseMissingParams } from '../guards/missing-params.ts'
 import { refuseForeignBinary } from '../guards/foreign-binary.ts'
 import { signedNumbers } from '../keys/signing-journal.ts'
 import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack/pack.ts'
@@ -110,7 +111,10 @@ export async function draftRelease(
   // A rollback returns to files that the channel has carried.
   if (request.force !== true && request.rollsBack === undefined) {
     await refuseOtherApp(operation, publisher, trustState, { ...request, channel: release.channel })
-    for (const pack of request.packs) await refuseForeignBinary(publisher, pack)
+    for (const pack of request.packs) {
+      await refuseForeignBinary(publisher, pack)
+      await refuseMissingParams(publisher, currentRelease(trustState, release.channel), pack)
+    }
   }
   if (release.kind === 'params' && !(await checkParamsOnly(publisher, trustState, release))) {
     operation.out.warn(

@@ -14,7 +14,7 @@ import { requiredVersion, type RequiredVersion } from '../../core/artifact/requi
 import { imageMetadataFile } from '../../core/records/image/metadata.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
 import { metricCommands } from '../../core/records/ota-json/metrics-section.ts'
-import { decodeParams, keepParams } from '../../core/records/ota-json/params.ts'
+import { decodeParams } from '../../core/records/ota-json/params.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
 import { hash } from '../../core/trust/hash.ts'
@@ -90,9 +90,7 @@ export async function packFolder(
     checkWritable(pack.manifest, otaJson.writable)
   }
   // Catch invalid parameters before they reach nodes.
-  const params = otaJson.params.size === 0 ? null : await readParams(publisher, folder)
-  if (params === null) keepParams(null, otaJson.params)
-  else decodeParams(params, otaJson.params)
+  if (otaJson.params.size > 0) decodeParams(await readParams(publisher, folder), otaJson.params)
   const artifact = artifactOf(pack, platform)
   const required = newestField(otaJson) ?? requiredVersion(pack)
   const file = { artifact, folder, ...(required !== null && { daemon: required.version }) }

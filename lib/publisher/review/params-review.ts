@@ -6,7 +6,6 @@ import type { Artifact, Release } from '../../core/records/authority/release.ts'
 import {
   changedParams,
   decodeParams,
-  keepParams,
   restartFor,
   sameProgram,
   showParam
@@ -20,7 +19,7 @@ import { cachedManifest, cachedOtaJson, paramsFile } from '../pack/pack.ts'
 import { matchingArtifact, previousRelease } from '../pack/previous-release.ts'
 
 export interface ParamsReview {
-  /** False if the tree has no values: existing nodes keep theirs and new nodes use defaults. */
+  /** False if the tree has no `params.json`, so that the defaults apply. */
   readonly named: boolean
   readonly values: ParamValues
   /** Relative to the previous release, or to an empty set if it is unavailable. */
@@ -35,18 +34,14 @@ export interface TreeParams {
   readonly bytes: Bytes | null
 }
 
-/** Throws `BAD_TREE` if a value violates the tree's schema. */
-function valuesIn({ otaJson: { params }, bytes }: TreeParams): ParamValues {
-  return bytes === null ? keepParams(null, params) : decodeParams(bytes, params)
-}
-
-/** Returns null if the app declares no parameters. */
+/** Returns null if the app declares no parameters. Throws `BAD_TREE` for an invalid value. */
 export function reviewParams(last: TreeParams | null, now: TreeParams): ParamsReview | null {
   const { params } = now.otaJson
   if (params.size === 0) return null
-  const before = last === null ? new Map<string, never>() : valuesIn(last)
-  const values = valuesIn(now)
-  const changed = now.bytes === null ? [] : changedParams(before, values)
+  const before =
+    last === null ? new Map<string, never>() : decodeParams(last.bytes, last.otaJson.params)
+  const values = decodeParams(now.bytes, params)
+  const changed = changedParams(before, values)
   return {
     named: now.bytes !== null,
     values,

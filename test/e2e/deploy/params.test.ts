@@ -1,8 +1,10 @@
 /** Parameter releases and responsibility reporting with a real app. */
-import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { restoreParams } from '../../../lib/host/deploy/repair/restore-settings.ts'
+import { realDisk } from '../../../lib/host/system/disk.ts'
 import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import type { CustomRelease } from '../../support/host/test-daemon.ts'
 import { httpGet } from '../../support/host/http-load.ts'
@@ -90,7 +92,7 @@ test('parameters reach a running app, and stay through restarts of daemon and ap
   t.is(fixture.running, 'c')
   const third = await fixture.reported()
   t.not(third.pid, second.pid, 'new code restarts the app')
-  t.is(third.greeting, 'good day', 'parameters are inherited')
+  t.is(third.greeting, 'hello', 'a release without params.json has the defaults')
 })
 
 test('refused or unhealthy parameters are rolled back without a restart', async (t) => {
@@ -149,7 +151,7 @@ test('a parameter restarts only the part that needs it', async (t) => {
   t.alike(await fixture.reported(), third)
 })
 
-test('an upgrade that changes nothing works, and keeps the parameters', async (t) => {
+test('a return to files without params.json brings the defaults back', async (t) => {
   const fixture = await Fixture.open(t, {
     a: { greeting: 'hello' },
     b: { greeting: 'hi' },
@@ -161,8 +163,28 @@ test('an upgrade that changes nothing works, and keeps the parameters', async (t
   await fixture.take('c')
   t.is(fixture.running, 'c')
   const after = await fixture.reported()
-  t.is(after.greeting, 'hi')
+  t.is(after.greeting, 'hello')
   t.not(after.pid, before.pid, 'a code release always restarts the app')
+})
+
+test('values that an earlier version has carried over stay in force, unless they are damaged', async (t) => {
+  const fixture = await Fixture.open(t, { a: 'same code' })
+  await fixture.take('a')
+  const { home } = fixture.daemon.deployer
+  const release = 'a'.repeat(52)
+  const file = home.params(release)
+  const defaults = await readFile(file, 'utf8')
+  const carried = defaults.replace('"hello"', '"good day"')
+  t.not(carried, defaults)
+  for (const [stored, expected] of [
+    [carried, carried],
+    [carried.slice(0, -5), defaults]
+  ] as const) {
+    await rm(file)
+    await writeFile(file, stored)
+    await restoreParams(realDisk(), () => {}, home, release)
+    t.is(await readFile(file, 'utf8'), expected)
+  }
 })
 
 test('an app can report its responsibility', async (t) => {

@@ -97,7 +97,7 @@ export class ShadowFixture {
     const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
     const read = await readOtaJson(this.disk, tree)
     const spec = makeRunSpec({ release, ota: read }, { ...noLocalApp, ...local }, facts)
-    await writeParams(this.disk, this.home, { release, ota: read, from: null })
+    await writeParams(this.disk, this.home, { release, ota: read })
     await writeRunSpec(this.disk, this.home.runSpec(release), spec)
   }
 

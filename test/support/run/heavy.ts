@@ -13,6 +13,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/cli/publish/draw-signers.test.ts',
   'test/unit/cli/publish/export-aborted.test.ts',
   'test/unit/cli/publish/old-networks.test.ts',
+  'test/unit/cli/publish/params.test.ts',
   'test/unit/cli/publish/process-review.test.ts',
   'test/unit/cli/publish/replace-signers.test.ts',
   'test/unit/cli/publish/review.test.ts',

@@ -40,9 +40,9 @@ const packFlags = {
 }
 
 const sourceFlags = section('Source', {
-  git: option('REPO', 'bundle a commit of this repository'),
+  git: option('REPO', 'bundle a commit of this repository, without its history'),
   tag: option('T', 'the tag of that commit; default HEAD'),
-  source: option('DIR', 'bundle the files of DIR, without history'),
+  source: option('DIR', 'bundle the files of DIR'),
   into: option('DIR', 'also build it twice and write the tree to DIR, ready to pack')
 })
 
@@ -62,7 +62,8 @@ const draftFlags = {
     dropped-connections or resource-use`
   ),
   force: toggle(
-    `allow an app whose name differs from the channel's app, and binaries for another platform`
+    `allow an app whose name differs from the channel's app, binaries for another platform, and a
+    missing params.json`
   ),
   output: outputFlag('REQ', 'the request for other signers; default CHANNEL-SEQ.req'),
   ...section('Advanced', {
@@ -113,7 +114,7 @@ const republishFlags = {
   ...publishFlags,
   force: toggle(
     `allow a release that failed or was halted, paused, aborted or rolled back; also allow an app
-    with another name, and binaries for another platform`
+    with another name, binaries for another platform, and a missing params.json`
   ),
   label: option('VERSION', 'the name of the release; default that of the earlier release')
 }

@@ -332,13 +332,12 @@ function otaJsonWarning(change: Difference): Row {
 
 /** Only a level 2 app takes new values while it runs, and only from a `params` release. */
 function paramsRows({ named, changes, restart }: ParamsReview, isLive: boolean): readonly Row[] {
-  if (!named)
-    return [main('params', 'not set: existing nodes keep theirs, new nodes use the defaults')]
   if (changes.length === 0) return [detail('params', 'as in the last release')]
   const parts = typeof restart === 'string' ? restart : restart.map(escapeText).join(', ')
   return [
     ...changes.map((change, i) => main(i === 0 ? 'params' : '', changeText(change))),
-    main('', `these changes restart ${isLive && parts !== 'all' ? parts : 'the whole app'}`)
+    main('', `these changes restart ${isLive && parts !== 'all' ? parts : 'the whole app'}`),
+    ...(named ? [] : [main('', 'without params.json, nodes before 0.34.0 keep their values')])
   ]
 }
 

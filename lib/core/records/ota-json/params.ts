@@ -53,22 +53,12 @@ export function readParams(field: Field): Params {
 }
 
 /**
- * Validates `params.json` against the schema and fills in defaults. Throws `BAD_TREE` with the path
- * of the first invalid value.
+ * Validates `params.json` against the schema and fills in defaults. A release without the file has
+ * only defaults. Throws `BAD_TREE` with the path of the first invalid value.
  */
-export function decodeParams(bytes: Bytes, params: Params): ParamValues {
-  return readValues(new Field(parseJson(bytes, 'params.json'), '', 'params.json'), params)
-}
-
-/**
- * Carries values over to a release that sets none: keeps those still in the schema and uses
- * defaults for the rest. `bytes` come from `encodeParams`. Throws like `decodeParams`.
- */
-export function keepParams(bytes: Bytes | null, params: Params): ParamValues {
-  const stored = bytes === null ? null : parseJson(bytes, 'params.json')
-  const before = stored instanceof Map ? [...stored] : []
-  const known = new Map<string, Json>(before.filter(([name]) => params.has(name)))
-  return readValues(new Field(known, '', 'params.json'), params)
+export function decodeParams(bytes: Bytes | null, params: Params): ParamValues {
+  const values = bytes === null ? new Map<string, Json>() : parseJson(bytes, 'params.json')
+  return readValues(new Field(values, '', 'params.json'), params)
 }
 
 /** Encodes the file that the app reads, with one parameter per line. */

@@ -266,7 +266,7 @@ export class FileExecutor {
     if (plan.transition && from !== null) {
       await this.#home.preflight({ bytes: 0, state: await this.#home.stateSize(from.gen) })
     }
-    await writeParams(this.#disk, this.#home, { release, ota, from: from?.release ?? null })
+    await writeParams(this.#disk, this.#home, { release, ota })
     await writeRunSpec(this.#disk, this.#home.runSpec(release), spec)
     await this.trees.openWritable(release, this.#options.user ?? null)
     await this.persistent.link(release)

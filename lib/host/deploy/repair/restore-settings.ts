@@ -1,9 +1,9 @@
 /** Repairs the small files that accompany an installed release and its state. */
 import { equal } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { attempt, isOtaError } from '../../../core/base/errors.ts'
 import type { Disk, Log } from '../../../core/base/ports.ts'
-import { encodeParams } from '../../../core/records/ota-json/params.ts'
-import { resolveParams, writeParams } from '../spec/params.ts'
+import { decodeParams, encodeParams } from '../../../core/records/ota-json/params.ts'
+import { readSignedParams, writeParams } from '../spec/params.ts'
 import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
 import type { Home } from '../home/home.ts'
 import { isGen } from '../home/generation-meta.ts'
@@ -34,15 +34,15 @@ export async function restoreParams(
   if (ota.params.size === 0) return
   const path = home.params(release)
   const stored = await disk.read(path)
-  const values = await unlessDamaged(resolveParams(disk, home, { release, ota, from: release }))
-  if (stored !== null && values !== null && equal(stored, encodeParams(values))) {
+  // Versions before 0.34.0 stored the previous release's values for a release that sets none.
+  const source = (await readSignedParams(disk, home, release)) ?? stored
+  const values = attempt(() => encodeParams(decodeParams(source, ota.params)), 'BAD_TREE')
+  if (stored !== null && !isOtaError(values) && equal(stored, values)) {
     return await disk.chmod(path, 0o444)
   }
-  const pointer = await home.pointer()
-  const from = [pointer?.release, pointer?.prev?.release].find((name) => name !== release) ?? null
   await setAside(disk, home.path, path)
-  await writeParams(disk, home, { release, ota, from })
-  const text = 'rebuilt from the release, the other installed version or the defaults'
+  await writeParams(disk, home, { release, ota })
+  const text = 'rebuilt from the release'
   log('file-repaired', { path, text })
 }
 

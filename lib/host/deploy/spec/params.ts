@@ -1,6 +1,5 @@
 /** Resolves, writes and compares the parameters of installed releases. */
 import { join } from 'node:path'
-import { isOtaError, OtaError, attempt, orNull } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { manifestsEqualExcept } from '../../../core/artifact/manifest.ts'
 import { scanTree } from '../../../core/artifact/scan.ts'
@@ -8,8 +7,6 @@ import {
   changedParams,
   decodeParams,
   encodeParams,
-  keepParams,
-  showParam,
   restartFor,
   sameProgram
 } from '../../../core/records/ota-json/params.ts'
@@ -20,56 +17,34 @@ import { withShippedFiles } from '../../../core/artifact/shipped-files.ts'
 
 const paramsMode = 0o444
 
-/** An installed release and its predecessor, if any. */
-interface Incoming {
+interface Installed {
   readonly release: string
   readonly ota: OtaJson
-  readonly from: string | null
 }
 
-/**
- * The release's own parameters, or else those inherited from `from`. Throws `BAD_TREE` for a value
- * that violates the schema, and `NOT_ELIGIBLE` if inherited values do not fit.
- */
+/** The release's `params.json`, or null if it has none. */
+export async function readSignedParams(
+  disk: Disk,
+  home: Home,
+  release: string
+): Promise<Uint8Array | null> {
+  return await readSignedFile(disk, join(home.tree(release), 'params.json'))
+}
+
+/** Throws `BAD_TREE` for a value that violates the schema. */
 export async function resolveParams(
   disk: Disk,
   home: Home,
-  { release, ota, from }: Incoming
+  { release, ota }: Installed
 ): Promise<ParamValues> {
-  const own = await readSignedFile(disk, join(home.tree(release), 'params.json'))
-  if (own !== null) return decodeParams(own, ota.params)
-  const stored = from === null ? null : await chosenParams(disk, home, from, ota)
-  const inherited = attempt(() => keepParams(stored, ota.params), 'BAD_TREE')
-  if (!isOtaError(inherited)) return inherited
-  throw new OtaError('NOT_ELIGIBLE', `parameters in force do not fit: ${inherited.message}`, {
-    hint: 'publish a release that sets them in its params.json'
-  })
-}
-
-/** The values of `release`, without those at their default, so that a new default in `next` applies. */
-async function chosenParams(
-  disk: Disk,
-  home: Home,
-  release: string,
-  next: OtaJson
-): Promise<Uint8Array | null> {
-  const stored = await disk.read(home.params(release))
-  const chosen = await orNull(async () => {
-    const { params } = await readOtaJson(disk, home.tree(release))
-    return [...keepParams(stored, params)].filter(
-      ([name, value]) =>
-        next.params.get(name)?.initial === null ||
-        showParam(value) !== showParam(params.get(name)?.initial ?? undefined)
-    )
-  })
-  return chosen === null ? stored : encodeParams(new Map(chosen))
+  return decodeParams(await readSignedParams(disk, home, release), ota.params)
 }
 
 /** Writes the file that the app reads its parameters from. Throws like `resolveParams`. */
-export async function writeParams(disk: Disk, home: Home, incoming: Incoming): Promise<void> {
-  const { release, ota } = incoming
+export async function writeParams(disk: Disk, home: Home, installed: Installed): Promise<void> {
+  const { release, ota } = installed
   if (ota.params.size === 0) return
-  const values = await resolveParams(disk, home, incoming)
+  const values = await resolveParams(disk, home, installed)
   const path = home.params(release)
   await disk.writeDurable(path, encodeParams(values))
   // The app may run as another user.
@@ -86,7 +61,7 @@ export async function paramsOf(
   const isInstalled = bytes !== null && (await disk.stat(home.tree(release))) !== null
   if (!isInstalled) return null
   const { params } = await readOtaJson(disk, home.tree(release))
-  return params.size === 0 ? null : keepParams(bytes, params)
+  return params.size === 0 ? null : decodeParams(bytes, params)
 }
 
 interface Change {

@@ -1,5 +1,5 @@
-// A subscription validates parameters against the release's schema, and keeps them when a release
-// sets none.
+// A subscription validates parameters against the release's schema, and uses the defaults when
+// a release sets none.
 import { existsSync } from 'node:fs'
 import test from 'brittle'
 import {
@@ -36,11 +36,11 @@ test(
     const second = await ship(2, { ...schema, x: 'code' })
     await subscription.fetch(second, publisher.folder('two'))
     subscription.running(second)
-    t.alike(subscription.params(), { size: 7 }, 'the previous values carry over')
+    t.alike(subscription.params(), { size: 2 }, 'the previous values do not carry over')
 
     const third = await ship(3, { ...schema, 'params.json': '{"size":70}' })
     t.is(await codeOf(subscription.fetch(third, publisher.folder('three'))), 'BAD_TREE')
     t.absent(existsSync(publisher.folder('three')))
-    t.alike(subscription.params(), { size: 7 })
+    t.alike(subscription.params(), { size: 2 })
   }
 )

@@ -17,7 +17,7 @@ function writeVersion(signers: InProcessSigners, version: string, params: object
   signers.writeBuild('build', version, { level: 2, params: { rate, mode } })
   writeFileSync(signers.file('build/main.js'), 'console.log(1)\n')
   const file = signers.file('build/params.json')
-  if (params === null) rmSync(file)
+  if (params === null) rmSync(file, { force: true })
   else writeFileSync(file, JSON.stringify(params))
 }
 
@@ -59,9 +59,32 @@ test('a parameter release is validated and compared with the previous release', 
   const code = await signers.run('a', 'propose', 'file:r3.pack', ...kind, 'file:r3.req')
   t.is(code.exit, 2)
   t.ok(errorOf(code).startsWith('--kind params: "main.js" differs from release '))
+})
 
-  writeVersion(signers, '1.2.0', null)
-  await signers.propose('a', 'r4')
-  const noParams = await signers.run('a', 'review', 'file:r4.req')
-  t.ok(noParams.stdout.includes('params    not set: existing nodes keep theirs'))
+test('a release cannot lose the values of the last one by accident', async (t) => {
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
+  const draft = async (version: string, params: object | null, ...flags: string[]) => {
+    writeVersion(signers, version, params)
+    await signers.must('a', 'pack', 'file:build', '-o', `file:${version}.pack`)
+    const request = ['-o', `file:${version}.req`]
+    return await signers.run('a', 'propose', `file:${version}.pack`, ...request, ...flags)
+  }
+  const publish = async (version: string, params: object | null): Promise<void> => {
+    t.is((await draft(version, params)).exit, 0, version)
+    const answers = await signers.sign(version, 'a')
+    await signers.must('a', 'commit', `file:${version}.req`, ...answers, '--alone')
+  }
+  await publish('1.0.0', { rate: 10 })
+  await publish('1.1.0', null)
+  await publish('1.2.0', { rate: 20, mode: 'safe' })
+
+  const refused = await draft('1.3.0', null)
+  t.is(refused.exit, 2)
+  t.is(errorOf(refused), 'there is no params.json, but the last release sets rate')
+  t.is((await draft('1.3.1', null, '--channel', 'staging')).exit, 0, 'another channel')
+  t.is((await draft('1.3.2', null, '--force')).exit, 0)
+  const { stdout } = await signers.run('a', 'review', 'file:1.3.2.req')
+  t.ok(stdout.includes('rate: 10, was 20') && stdout.includes('nodes before 0.34.0 keep'), stdout)
+  await publish('1.4.0', {})
 })

@@ -8,7 +8,6 @@ import {
   changedParams,
   decodeParams,
   encodeParams,
-  keepParams,
   restartFor,
   sameProgram
 } from '../../../../lib/core/records/ota-json/params.ts'
@@ -74,26 +73,15 @@ test('parameters round-trip, one per line', async (t) => {
       const values = decodeParams(json(value), params)
       const bytes = encodeParams(values)
       if (toText(bytes).split('\n').length !== params.size + 3) throw new Error('lines')
-      if (changedParams(values, keepParams(bytes, params)).length > 0) throw new Error('changed')
+      if (changedParams(values, decodeParams(bytes, params)).length > 0) throw new Error('changed')
     })
   )
   t.is(toText(encodeParams(new Map())), '{}\n')
 })
 
-test('a release without values inherits those that its schema defines', async (t) => {
-  const encoded = encodeParams(decodeParams(json({ rate: 7, name: 'old', mode: 'fast' }), params))
-  const next = otaOf({ rate: schema.rate, mode: schema.mode, more: { type: 'text', default: 'x' } })
-  t.alike(
-    [...keepParams(encoded, next.params)],
-    [
-      ['rate', 7],
-      ['mode', 'fast'],
-      ['more', 'x']
-    ]
-  )
-  const narrow = otaOf({ rate: { ...schema.rate, max: 5 } })
-  await t.exception(() => keepParams(encoded, narrow.params), /rate: expected 1 to 5, got 7/)
-  t.is(keepParams(null, otaOf({ mode: schema.mode }).params).get('mode'), 'safe')
+test('a release without values has the defaults, and needs one for each parameter', async (t) => {
+  t.alike([...decodeParams(null, otaOf({ mode: schema.mode }).params)], [['mode', 'safe']])
+  await t.exception(() => decodeParams(null, otaOf({ name: { type: 'text' } }).params), /name/)
 })
 
 test('the restart scope is the widest among the changed parameters', (t) => {
