@@ -34,7 +34,7 @@ export function checkProblem(subject: Subject): Omit<Problem, 'channel' | 'node'
   if ((mistakes.length === 0 && !isInDoubt) || app !== undefined) return null
   const texts = [
     mistakes.length > 0 &&
-      `a check in ota.json judges no release: ${mistakes.map(describeBrokenCheck).join('; ')}`,
+      `a check in ota.json gives no result: ${mistakes.map(describeBrokenCheck).join('; ')}`,
     isInDoubt && failedPeerTestText
   ]
   const tryIt = remedy("to try the release's checks", { kind: 'try' })

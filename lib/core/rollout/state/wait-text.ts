@@ -29,7 +29,7 @@ export function describeWait(wait: Wait, list = listNodes): string {
     case 'condition':
       return wait.text
     case 'worse-than-baseline':
-      return 'canaries fail more often than baseline nodes'
+      return 'canaries fail or miss their reports more often than baseline nodes'
     case 'above-ceiling':
       return 'the failure rate of canaries is above the hard ceiling'
     case 'failed':

@@ -88,7 +88,7 @@ test('a reading is a problem once it has failed for 30 seconds, and until it is 
   )
   t.alike([await after(5, null), await after(5, notFound)], [[], []], 'a single failure')
   t.alike(await after(30, notFound), [
-    `check: a check in ota.json judges no release: metrics a, b cannot be read: ${notFound}`
+    `check: a check in ota.json gives no result: metrics a, b cannot be read: ${notFound}`
   ])
   t.alike(
     checkFailures(deployer, release).map(({ output }) => output),
