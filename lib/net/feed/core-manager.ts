@@ -224,7 +224,9 @@ function cleanUpAfter(store: Corestore, core: InnerCore): void {
   const addPeer = replicator._addPeer.bind(replicator)
   replicator._addPeer = (peer) => {
     addPeer(peer)
-    if (!replicator.destroyed) return
+    // Corestore closes a core some seconds after it became idle, and misses a peer that has come
+    // since on a connection that the core was attached to. That peer's download would stall.
+    if (!replicator.destroyed) return store.cores.resume(toHex(core.discoveryKey))
     peer.channel.close()
     const next = store.cores.get(toHex(core.discoveryKey))?.replicator
     if (next?.attached(peer.protomux) === true) next._makePeer(peer.protomux)

@@ -35,6 +35,8 @@ declare module 'corestore' {
     /** Cores in memory by discovery key. */
     readonly cores: {
       get(discoveryKey: string): InnerCore | null
+      /** Cancels the closing of a core that has been idle. */
+      resume(discoveryKey: string): void
       /** Forgets a core without closing it. */
       _gc(core: InnerCore): void
     }
