@@ -235,11 +235,14 @@ function regression(subject: Subject): Finding | null {
   if (!isCurrent && !runsRegression(node)) return null
   const isRunning = node.release === release
   const measured = node.faults?.regression
+  const isUnexplained = node.faults?.unexplained?.release === release
   const isRetrying = isCurrent && rollout.outcome === null && rollout.retrying.has(node.key)
   const { figure, text } = errorRates(node, release)
   // An older node shows a rollback only by its reason, or by the rates of a release that it has left.
   const hasLeft =
-    !isRunning && rollout?.outcome === null && (figure !== null || saysRolledBack(node, release))
+    !isRunning &&
+    rollout?.outcome === null &&
+    (isUnexplained || figure !== null || saysRolledBack(node, release))
   if (measured === undefined && !isRetrying && !hasLeft && !runsRegression(node)) return null
   const label = labelOf(channel, release)
   const isWorse = isRunning && (measured?.state === 'regressed' || runsRegression(node))
@@ -251,12 +254,13 @@ function regression(subject: Subject): Finding | null {
       : `rolled back from ${label}${next}`
   const again = `is trying ${label} again after a rollback`
   const reason = runsRegression(node) ? node.reason : null
-  const finding = measured?.finding || reason?.text
+  const crash = isUnexplained ? 'it exited or failed its health check' : ''
+  const finding = measured?.finding || (reason?.text ?? crash)
   const worse = isFailedTest(measured?.findingKind ?? reason?.findingKind)
     ? 'fails its test'
     : 'measures worse'
   const what = isWorse ? `${label} ${worse}` : isRunning ? again : rolledBack
-  const details = withDetails(finding ?? '', text, describeRoute(comparedRoute(node, release)))
+  const details = withDetails(finding, text, describeRoute(comparedRoute(node, release)))
   return {
     kind: 'regression',
     // If another attempt fails too, the node has a further problem or a finding.

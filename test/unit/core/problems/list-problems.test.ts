@@ -86,6 +86,16 @@ test('the command for risen errors depends on which versions have them', (t) => 
   t.ok(linesOf(beta)[0]?.endsWith('ota-publish rollback --channel beta'))
 })
 
+test('a node is listed while it observes the old version after crashes', (t) => {
+  const faults = { unexplained: { release: 'two' } }
+  const back = makeRow('a', { faults })
+  t.alike(list(null, back), [
+    'a: rolled back from 2.0.0: it exited or failed its health check | ota-publish why a'
+  ])
+  t.alike(list('aborted', back), [])
+  t.alike(list(null, makeRow('a', { faults: { unexplained: { release: 'zero' } } })), [])
+})
+
 test('a canary is listed from its regression until the release is aborted', (t) => {
   const back = makeRow('a', { rates, faults: regression('retrying') })
   const line = 'a: rolled back from 2.0.0, and will try it again: errors 0.0 % → 33.3 %'
