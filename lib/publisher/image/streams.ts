@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { pipeline, Readable } from 'node:stream'
-import { createGunzip, createZstdDecompress } from 'node:zlib'
+import { constants, createGunzip, createZstdDecompress } from 'node:zlib'
 import { alloc, concat, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
@@ -100,7 +100,12 @@ const signatures = [
   [/^425a683[1-9]314159/, 'bzip2']
 ] as const
 
-const decoders = { gzip: createGunzip, zstd: createZstdDecompress }
+const decoders = {
+  gzip: () => createGunzip({ chunkSize: MIB }),
+  // `zstd --long` writes windows of up to 2 GiB, and the decoder's default limit is 128 MiB.
+  zstd: () =>
+    createZstdDecompress({ chunkSize: MIB, params: { [constants.ZSTD_d_windowLogMax]: 31 } })
+}
 
 type Compression = (typeof signatures)[number][1]
 
@@ -120,7 +125,7 @@ export async function* decompress(range: FileRange): AsyncGenerator<Bytes> {
     if (compression === null) yield* chunks
     // The iterator throws the pipeline's error.
     else if (compression === 'gzip' || compression === 'zstd')
-      yield* pipeline(toStream(chunks), decoders[compression]({ chunkSize: MIB }), noop)
+      yield* pipeline(toStream(chunks), decoders[compression](), noop)
     else yield* filter(compression, chunks)
   } catch (cause) {
     if (isOtaError(cause)) throw cause

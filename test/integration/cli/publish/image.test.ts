@@ -103,6 +103,7 @@ test('every form of an image has one digest', slow, async (t) => {
     legacy,
     'legacy.tar.gz': gzipSync(legacy),
     'legacy.tar.zst': filter('zstd')(legacy),
+    'long.tar.zst': execFileSync('zstd', ['-c', '--long=30'], { input: legacy }),
     'legacy.tar.xz': filter('xz')(legacy)
   }
   for (const [name, bytes] of Object.entries(archives)) fs.writeFileSync(name, bytes)
