@@ -65,6 +65,8 @@ export async function install(context: CommandContext): Promise<CommandResult> {
       // oxlint-disable-next-line messages/no-matching -- It is the text of a unit file.
       context.out.result('unit', { path, text }, [`# ${path}`, ...text.trimEnd().split('\n')])
     }
+    // A message would follow the units on stdout, which a script may save.
+    if (!context.out.options.json) return {}
     return { message: `would write ${files.map((unit) => unit.file).join(', ')}` }
   }
   const changed = await unitsToWrite(disk, folder, { files, force: context.flags.has('force') })

@@ -40,6 +40,7 @@ test('any home folder name gives a valid service name', async (t) => {
   mkdirSync(home)
   writeFileSync(join(home, 'ota-node.toml'), `network = "${'y'.repeat(52)}"\n`)
   const { stdout, stderr } = await runNodeCli(['install', '--home', home, '--dry-run'])
+  t.ok(stdout.endsWith('WantedBy=multi-user.target\n'), 'only the unit')
   t.ok(stdout.includes('/ota-node@my-app-old-.service'), stderr)
   t.ok(stdout.includes(`--home "${home}"`))
 })
