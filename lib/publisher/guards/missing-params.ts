@@ -6,7 +6,7 @@ import { decodeParams, showParam } from '../../core/records/ota-json/params.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import type { PublisherContext } from '../context.ts'
 import type { Proposal } from '../drafts/release.ts'
-import { cachedFile, cachedManifest, cachedOtaJson, paramsFile } from '../pack/pack.ts'
+import { cachedFile, cachedManifest, cachedOtaJson, paramsFile, readParams } from '../pack/pack.ts'
 import { matchingArtifact } from '../pack/previous-release.ts'
 
 /** The parameters that the tree's `params.json` sets to something other than their default. */
@@ -23,16 +23,20 @@ async function setParams(publisher: PublisherContext, { treeDigest }: Artifact):
 export async function refuseMissingParams(
   publisher: PublisherContext,
   current: KnownRelease | null,
-  { file: { artifact }, otaJson }: Proposal['packs'][number]
+  { file: { artifact, folder }, otaJson }: Proposal['packs'][number]
 ): Promise<void> {
   const before = otaJson.params.size === 0 ? null : matchingArtifact(current, artifact)
   if (before === null) return
   const manifest = await cachedManifest(publisher, artifact.treeDigest)
-  if (manifest === null || manifest.entries.some(({ path }) => path === paramsFile)) return
+  // A dry run caches no manifest.
+  const hasFile =
+    manifest?.entries.some(({ path }) => path === paramsFile) ??
+    (await readParams(publisher, folder)) !== null
+  if (hasFile) return
   const lost = (await setParams(publisher, before)).filter((name) => otaJson.params.has(name))
   if (lost.length === 0) return
   const text = `there is no params.json, but the last release sets ${listFirst(lost, 10)}`
   throw new OtaError('USAGE', text, {
-    hint: 'put params.json beside ota.json; to return to the defaults, write {} into it'
+    hint: 'put params.json beside ota.json; to return to the defaults, write {} into it, or pass --force'
   })
 }

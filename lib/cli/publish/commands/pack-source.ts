@@ -34,7 +34,7 @@ import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { artifactOf } from '../../../publisher/pack/pack.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
 
-const olderBuildersNote = `${needsUpswell('building a commit without its history', '0.34.0')}: an older node downloads the finished files`
+const historyWarning = `${needsUpswell('building a commit without its history', '0.34.0')}: an older node downloads the finished files, and an older builder cannot attest them`
 
 /**
  * `pack --source` and `pack --git`: bundles a source and validates it as builders will. `--into`
@@ -59,7 +59,7 @@ export async function packFromSource(context: CommandContext): Promise<CommandRe
     const secrets = await findSecrets(publisher.disk, tree, manifest)
     await checkSource(context, publisher, from, { manifest, secrets })
     await warnOfOlderBuilders(context, publisher, tree)
-    if (from.tag === 'git') out.note(olderBuildersNote)
+    if (from.tag === 'git') out.warn(historyWarning)
     if (!context.dryRun) await cacheSource(publisher, source, { bundle, tree })
     const built =
       into === null

@@ -332,12 +332,14 @@ function otaJsonWarning(change: Difference): Row {
 
 /** Only a level 2 app takes new values while it runs, and only from a `params` release. */
 function paramsRows({ named, changes, restart }: ParamsReview, isLive: boolean): readonly Row[] {
-  if (changes.length === 0) return [detail('params', 'as in the last release')]
+  const unset = 'not set: nodes use the defaults, but those before 0.34.0 keep their values'
+  if (changes.length === 0)
+    return [named ? detail('params', 'as in the last release') : main('params', unset)]
   const parts = typeof restart === 'string' ? restart : restart.map(escapeText).join(', ')
   return [
     ...changes.map((change, i) => main(i === 0 ? 'params' : '', changeText(change))),
     main('', `these changes restart ${isLive && parts !== 'all' ? parts : 'the whole app'}`),
-    ...(named ? [] : [main('', 'without params.json, nodes before 0.34.0 keep their values')])
+    ...(named ? [] : [main('', unset)])
   ]
 }
 

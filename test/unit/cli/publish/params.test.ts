@@ -82,9 +82,17 @@ test('a release cannot lose the values of the last one by accident', async (t) =
   const refused = await draft('1.3.0', null)
   t.is(refused.exit, 2)
   t.is(errorOf(refused), 'there is no params.json, but the last release sets rate')
+  for (const [params, exit] of [
+    [null, 2],
+    [{ rate: 30 }, 0]
+  ] as const) {
+    writeVersion(signers, '1.3.9', params)
+    const dry = await signers.run('a', 'release', 'file:build', '--alone', '--dry-run', '-y')
+    t.is(dry.exit, exit, dry.stderr)
+  }
   t.is((await draft('1.3.1', null, '--channel', 'staging')).exit, 0, 'another channel')
   t.is((await draft('1.3.2', null, '--force')).exit, 0)
   const { stdout } = await signers.run('a', 'review', 'file:1.3.2.req')
-  t.ok(stdout.includes('rate: 10, was 20') && stdout.includes('nodes before 0.34.0 keep'), stdout)
+  t.ok(stdout.includes('rate: 10, was 20') && stdout.includes('those before 0.34.0 keep'), stdout)
   await publish('1.4.0', {})
 })
