@@ -254,7 +254,7 @@ function regression(subject: Subject): Finding | null {
       : `rolled back from ${label}${next}`
   const again = `is trying ${label} again after a rollback`
   const reason = runsRegression(node) ? node.reason : null
-  const crash = isUnexplained ? 'it exited or failed its health check' : ''
+  const crash = isUnexplained ? 'it had exited or become unhealthy' : ''
   const finding = measured?.finding || (reason?.text ?? crash)
   const worse = isFailedTest(measured?.findingKind ?? reason?.findingKind)
     ? 'fails its test'

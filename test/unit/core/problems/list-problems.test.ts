@@ -90,7 +90,7 @@ test('a node is listed while it observes the old version after crashes', (t) => 
   const faults = { unexplained: { release: 'two' } }
   const back = makeRow('a', { faults })
   t.alike(list(null, back), [
-    'a: rolled back from 2.0.0: it exited or failed its health check | ota-publish why a'
+    'a: rolled back from 2.0.0: it had exited or become unhealthy | ota-publish why a'
   ])
   t.alike(list('aborted', back), [])
   t.alike(list(null, makeRow('a', { faults: { unexplained: { release: 'zero' } } })), [])
