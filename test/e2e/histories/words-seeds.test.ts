@@ -63,7 +63,7 @@ for (const [seed, situation] of datedSeeds) {
 }
 
 test("an operator's rollback that gets stuck is no failure of the release", slow, async (t) => {
-  const { violation, trace } = await playWords(drawIncidentWords(37), { logsScreens: true })
+  const { violation, trace } = await playWords(drawIncidentWords(1296), { logsScreens: true })
   const text = trace.join('\n')
   t.is(violation, null)
   t.ok(text.includes('completed, 1 rejected it') && text.includes('0 failures  1 rejection'))
