@@ -1,4 +1,5 @@
 /** The fuzz loop and its report. */
+import { setImmediate } from 'node:timers/promises'
 import { alloc, toHex, fromText } from '../../../lib/core/base/bytes.ts'
 import { EXIT, type Code } from '../../../lib/core/base/error-codes.ts'
 import { isOtaError } from '../../../lib/core/base/errors.ts'
@@ -94,6 +95,8 @@ export async function fuzz(options: Options): Promise<Report> {
       const { what, bytes } = offered
       tally.failures.push({ run, target: target.name, what, why, hex: toHex(bytes) })
     }
+    // Native addons free their memory only when the event loop turns.
+    if (run % 100 === 0) await setImmediate()
     onRun?.(run - from + 1)
   }
   return { seed, runs, ...tally.close() }
