@@ -40,8 +40,13 @@ test(
       await sendRequests(w, home, 200)
     }
 
-    // The old nodes know only the seeder. The new one learns their addresses and connects them.
-    await w.settled('new', { peers: homes.length })
+    // Each node was given only the seeder. It then connects to a random few, and the oldest are dialled.
+    for (const home of homes) {
+      await w.until(
+        `${home} has a peer beside the seeder`,
+        async () => Number(at(await w.control(home, '/status'), 'peers')) > 1
+      )
+    }
     await seeder.close()
     await publish(2)
     await w.node(current, 'import @r2.bundle --home @new')
