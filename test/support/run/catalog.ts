@@ -12,7 +12,8 @@ export interface Entry {
 type Row = readonly [command: string, about: string, needs: string, takes: string]
 
 const program = (path: string, flag = ''): string => `node ${flag}dist/test/${path}.js`
-const collecting = (path: string): string => program(path, '--expose-gc ')
+/** These limit their resident memory. The default young generation alone would take 64 MB of it. */
+const collecting = (path: string): string => program(path, '--expose-gc --max-semi-space-size=8 ')
 const runner = (args: string): string => `${program('support/run')} ${args}`
 
 function entriesOf(rows: Readonly<Record<string, Row>>): Readonly<Record<string, Entry>> {
