@@ -434,3 +434,27 @@ test('a follower keeps a completed release despite its own readings, and says so
     t.ok(problemOf(follower).startsWith('metric work looks worse on this follower'), follower.text)
   }
 })
+
+test('a burst on the old version halts no good release after demand has fallen', async (t) => {
+  for (let seed = 51; seed <= 80; seed++) {
+    const demand = downloads(100, 'good', seed)
+    const longDownload = ({ index, isNew, rollbacks }: Member) =>
+      index === 0 && !isNew && rollbacks === 0 ? 1e6 : 0
+    const reading = (node: Member, ms: number) => demand.reading(node, ms)! + longDownload(node)
+    const fleet = new PeerFleet({ ...demand, members: 3, hasDaemonWindows: true, reading }, seed)
+    fleet.ms = -HOUR
+    await fleet.run(46 * MINUTE)
+    t.is(await fleet.rollOut(), 'completed', `seed ${seed}`)
+  }
+})
+
+test('a release that serves a tenth of a demand that comes in bursts is halted', async (t) => {
+  for (let seed = 1; seed <= 5; seed++) {
+    const demand = downloads(3_000, 'good', seed)
+    const reading = (node: Member, ms: number) => demand.reading(node, ms)! / (node.isNew ? 10 : 1)
+    const fleet = new PeerFleet({ ...demand, members: 3, hasDaemonWindows: true, reading }, seed)
+    fleet.ms = -HOUR
+    await fleet.run(46 * MINUTE)
+    t.is(await fleet.rollOut(), 'halted', `seed ${seed}`)
+  }
+})

@@ -21,6 +21,7 @@ const storedReading = json.struct({
   recent: json.array(json.struct({ durationMs: json.number, count: json.count, sum: json.number })),
   unpassedMs: json.number,
   failedValue: json.nullable(json.number),
+  holdMs: json.withDefault(json.number, 0),
   startMs: json.withDefault(json.nullable(json.number), null)
 })
 

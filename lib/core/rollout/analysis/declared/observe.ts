@@ -42,8 +42,8 @@ import {
   hasFallen,
   needsTrends,
   observeReading,
+  onOldVersion,
   recentValue,
-  unmeasured,
   type ReadingCheck,
   type ReadingWindow
 } from './readings.ts'
@@ -399,10 +399,7 @@ function recoveryOf(result: Result): Recovery {
 /** The old version must pass with the testers that failed, and do clearly better in a reading. */
 function forOldVersion(declared: DeclaredChecks): DeclaredChecks {
   const { peers } = declared
-  const readings = declared.readings.map((check) => {
-    const hasFailed = check.state === 'failed' || check.state === 'shared'
-    return { ...check, ...unmeasured, failedValue: hasFailed ? recentValue(check) : null }
-  })
+  const readings = declared.readings.map(onOldVersion)
   const progress = declared.progress.map((check) => ({
     ...check,
     ...unobserved,

@@ -46,6 +46,8 @@ export interface ReadingCheck {
   readonly unpassedMs: number
   /** While the old version is checked: the value with which the new one failed. */
   readonly failedValue: number | null
+  /** While the old version is checked: the time after `startMs` for which it must not be worse. */
+  readonly holdMs: number
   /** The time for which it was worse after the start; null until it has passed. */
   readonly startMs: number | null
 }
@@ -97,8 +99,18 @@ export const unmeasured = {
   recent: [],
   unpassedMs: 0,
   failedValue: null,
+  holdMs: 0,
   startMs: null
 } as const
+
+/** The check of the old version. A reading that comes in bursts can pass once by chance, so its pass must last. */
+export function onOldVersion(check: ReadingCheck): ReadingCheck {
+  const { state, recent, bad, spanMs } = check
+  const failedValue = state === 'failed' || state === 'shared' ? recentValue(check) : null
+  const isBurst = (slice: Slice): boolean =>
+    failedValue !== null && isWorse(failedValue, meanOf(slice) ?? failedValue, bad)
+  return { ...check, ...unmeasured, failedValue, holdMs: recent.some(isBurst) ? 2 * spanMs : 0 }
+}
 
 /** The mean of the last windows; null if they had no reading. */
 export function recentValue({ recent }: Pick<ReadingCheck, 'recent'>): number | null {
@@ -145,8 +157,12 @@ export function observeReading(before: ReadingCheck, window: ReadingWindow): Rea
   const recent = lastSlices([...before.recent, { durationMs, count, sum }], before.spanMs)
   const check = { ...before, recent, unpassedMs: before.unpassedMs + durationMs }
   const state = stateOf(check, window)
-  if (state !== 'passed') return { ...check, state }
-  return { ...check, state, unpassedMs: 0, startMs: before.startMs ?? before.unpassedMs }
+  const { holdMs, unpassedMs } = before
+  if (state === 'pending') return { ...check, state }
+  if (state !== 'passed') return { ...check, state, startMs: holdMs > 0 ? null : check.startMs }
+  const startMs = before.startMs ?? unpassedMs
+  if (holdMs > 0 && unpassedMs < startMs + holdMs) return { ...check, state: 'pending', startMs }
+  return { ...check, state, unpassedMs: 0, holdMs: 0, startMs }
 }
 
 function lastSlices(slices: readonly Slice[], spanMs: number): readonly Slice[] {
