@@ -258,8 +258,13 @@ export class ReleaseStore extends Resource {
     } catch (error) {
       if (this.closing !== null) throw translateStoreError(error, 'the store is closing')
       if (isStoreFull(error)) this.#wasFull = true
-      // A failed write can look like damage until the store is reopened.
-      if (this.#wasFull || !this.#isCache) throw error
+      if (!this.#isCache) throw error
+      // A failed write can look like damage until the store is reopened, and space may be free again.
+      if (this.#wasFull) {
+        if (tried === null) await this.#checkDisk()
+        if (this.#wasFull) throw error
+        return await this.#withTrees(action, 'reopen')
+      }
       // The recovery from another action's failure has interrupted this one.
       if (this.#isDown || session !== this.#session) return await this.#withTrees(action, tried)
       const recovery = nextRecovery(error, tried)

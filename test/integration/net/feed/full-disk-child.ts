@@ -24,11 +24,11 @@ const clock: Clock = {
   }
 }
 
-/** Makes the free space check pass so that the write itself fails. */
+/** Makes the free space check pass so that the write itself fails. It is too little to reopen the store. */
 let fakesFreeSpace = false
 const nodeDisk = {
   ...disk,
-  freeBytes: async (path: string) => (fakesFreeSpace ? 1_000 * MIB : await disk.freeBytes(path))
+  freeBytes: async (path: string) => (fakesFreeSpace ? 30 * MIB : await disk.freeBytes(path))
 }
 
 function print(line: string): void {

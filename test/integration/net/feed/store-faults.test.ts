@@ -40,10 +40,13 @@ test('a failing store is reopened, and recreated only if that does not help', as
   const cases = [
     { message: 'odd state', until: 'store-opened-anew', code: null, resets: 0 },
     { message: 'odd record', until: 'store-reset', code: null, resets: 1 },
-    { message: 'Too many open files', until: 'never', code: 'INTERNAL', resets: 0 }
+    { message: 'Too many open files', until: 'never', code: 'INTERNAL', resets: 0 },
+    // The disk was full at an earlier write, and has room now.
+    { message: 'Batch was not applied', until: 'store-opened-anew', code: null, resets: 0 },
+    { message: 'No space left', until: 'never', code: 'NO_SPACE', resets: 0 }
   ]
   for (const { message, until: event, code, resets } of cases) {
-    const node = await openStore(t, `${root}/${event}`, { cache: true })
+    const node = await openStore(t, `${root}/${message}`, { cache: true })
     error = () => (logged(node, event) === 0 ? message : null)
     t.is(await codeOf(publish(node, built)), code, message)
     t.is(logged(node, 'store-reset'), resets)
