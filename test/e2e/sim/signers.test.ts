@@ -182,3 +182,12 @@ test('a validator that waits for its next duty keeps the first place', async (t)
     t.is(await fleet.canary.leavesFirstPlace(), false)
   }
 })
+
+test('a counter that rises at regular times suspends no pass between two rises', async (t) => {
+  for (const steps of [6, 8, 9, 10, 11, 12, 13]) {
+    const reading: World['reading'] = ({ index }, ms) =>
+      Number((Math.floor(ms / (10 * SECOND)) + 3 * index) % steps === 0)
+    const fleet = fleetOf({ keys: counter(), members: 5, reading })
+    t.is(await outcome(fleet, HOUR), 'completed 5 0', `every ${10 * steps} s`)
+  }
+})

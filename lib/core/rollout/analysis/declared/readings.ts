@@ -105,11 +105,14 @@ export const unmeasured = {
 
 /** The check of the old version. A reading that comes in bursts can pass once by chance, so its pass must last. */
 export function onOldVersion(check: ReadingCheck): ReadingCheck {
-  const { state, recent, bad, spanMs } = check
-  const failedValue = state === 'failed' || state === 'shared' ? recentValue(check) : null
-  const isBurst = (slice: Slice): boolean =>
-    failedValue !== null && isWorse(failedValue, meanOf(slice) ?? failedValue, bad)
-  return { ...check, ...unmeasured, failedValue, holdMs: recent.some(isBurst) ? 2 * spanMs : 0 }
+  const failedValue = ['failed', 'shared'].includes(check.state) ? recentValue(check) : null
+  const holdMs = failedValue !== null && hasBurst(check, failedValue) ? 2 * check.spanMs : 0
+  return { ...check, ...unmeasured, failedValue, holdMs }
+}
+
+/** Whether one of the last windows was twice as good as `mean`. */
+function hasBurst({ recent, bad }: ReadingCheck, mean: number): boolean {
+  return recent.some((slice) => isWorse(mean, meanOf(slice) ?? mean, bad))
 }
 
 /** The mean of the last windows; null if they had no reading. */
@@ -135,9 +138,10 @@ export function isClearlyWorse(
   check: ReadingCheck,
   { trends }: Pick<ReadingWindow, 'trends'>
 ): boolean {
-  const { state, name, bad, startMs } = check
+  const { state, name, bad, usual, startMs } = check
   if (state !== 'pending') return state === 'failed' || (state === 'worse' && startMs !== null)
-  return !isUneven(check) && hasFallen(check, sharedTrend(trends ?? [], name, bad) ?? 1)
+  if (isUneven(check) || hasBurst(check, usual)) return false
+  return hasFallen(check, sharedTrend(trends ?? [], name, bad) ?? 1)
 }
 
 export interface ReadingWindow {
