@@ -131,7 +131,10 @@ function newErrorsOf(
   // A version whose routes served almost nothing is no refuge.
   const { good, bad } = userOutcomes(baseline)
   if (good < minRequests && bad >= minRequests) return () => false
-  const ignoresNewPaths = ignoredKinds.includes('new-paths')
+  // A path that has always failed, without a name, gets a route once another version has served it.
+  const hasUnnamedBugs =
+    failedScopes(baseline).includes(unmatchedRoute) && failingPathsOf(baseline).length === 0
+  const ignoresNewPaths = hasUnnamedBugs || ignoredKinds.includes('new-paths')
   return (scope) =>
     !failed.has(scope) &&
     (!ignoresNewPaths || scope === allRoutes || hasSucceededOn(baseline, scope))
@@ -192,7 +195,16 @@ function streaksOf(analysis: Analysis): readonly Entry[] {
 
 /** The gross failures that go on, however briefly they have lasted. */
 function grossFailures(analysis: Analysis): readonly Entry[] {
-  return streaksOf(analysis).filter((one) => isFailing(one, minFailures) && one[1].recovered === 0)
+  // A few windows can stay below the share by chance, and the attempt before has shown it already.
+  const hasReturned = ([scope, streak]: Entry): boolean =>
+    scope === allRoutes &&
+    analysis.confirmations > 0 &&
+    (analysis.repeats?.onsetMs ?? null) !== null &&
+    failuresOf(streak) >= minFailures &&
+    isFailingWindow(scope, streak)
+  return streaksOf(analysis).filter(
+    (one) => (isFailing(one, minFailures) || hasReturned(one)) && one[1].recovered === 0
+  )
 }
 
 export function grossFailure(analysis: Analysis): Streak | null {

@@ -33,3 +33,11 @@ test('clients meet a gross failure briefly, and at most twice', { timeout: 900_0
   )
   t.alike(unused, [], 'every rule has applied')
 })
+
+test('a path that always failed, and that only an unproven release served, holds nothing', (t) => {
+  t.is(playClients(627).violation, null)
+})
+
+test('a failure that returns is found at once, even if under half of some windows fail', (t) => {
+  t.is(playOutages(990).violation, null)
+})
