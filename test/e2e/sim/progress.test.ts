@@ -435,11 +435,12 @@ test('a follower keeps a completed release despite its own readings, and says so
   }
 })
 
+const longDownload = ({ index, isNew, rollbacks }: Member) =>
+  index === 0 && !isNew && rollbacks === 0 ? 1e6 : 0
+
 test('a burst on the old version halts no good release after demand has fallen', async (t) => {
   for (let seed = 51; seed <= 80; seed++) {
     const demand = downloads(100, 'good', seed)
-    const longDownload = ({ index, isNew, rollbacks }: Member) =>
-      index === 0 && !isNew && rollbacks === 0 ? 1e6 : 0
     const reading = (node: Member, ms: number) => demand.reading(node, ms)! + longDownload(node)
     const fleet = new PeerFleet({ ...demand, members: 3, hasDaemonWindows: true, reading }, seed)
     fleet.ms = -HOUR

@@ -1,11 +1,12 @@
 /** Finds the long stretches that two versions of a file share, at the speed of comparing memory. */
 import { equal, type Bytes } from '../../base/bytes.ts'
-import { KIB } from '../../base/units.ts'
+import { KIB, MIB } from '../../base/units.ts'
 import type { ByteRange } from './windows.ts'
 
 const blockBytes = 4 * KIB
 /** The alignment finds a run by its ends, and new bytes often resemble those near them. */
 const marginBytes = 32 * KIB
+const gapPerNewByte = 256
 
 /** The number of equal bytes from `at` in the source and from `k` in the target, at most `max`. */
 export function commonLength(
@@ -50,7 +51,11 @@ export function rangesToSearch(source: Bytes, target: Bytes): readonly ByteRange
     { start: start - blockBytes, end: Math.min(end, start + marginBytes) },
     { start: Math.max(start, end - marginBytes), end }
   ])
-  const wanted = [...gapsBetween(runs, source.length), ...margins]
+  // A few new bytes are not worth an index of a large gap, such as the padding of a window.
+  const newBytes = runs.reduce((left, { start, end }) => left - (end - start), target.length)
+  const gapMax = Math.max(MIB, gapPerNewByte * newBytes)
+  const gaps = gapsBetween(runs, source.length).filter(({ start, end }) => end - start <= gapMax)
+  const wanted = [...gaps, ...margins]
   for (const { start, end } of wanted.toSorted(byStart)) search(start, end)
   return ranges
 }

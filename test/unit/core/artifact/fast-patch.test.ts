@@ -91,6 +91,7 @@ test('only the surroundings of a few changes are searched, and all of a file tha
     rangesToSearch(source, target).reduce((sum, { start, end }) => sum + end - start, 0)
   const edited = concat([source.subarray(0, MIB), noise(3, 2), source.subarray(MIB)])
   t.ok(searched(edited) < 200 * KIB)
+  t.ok(searched(edited.subarray(0, 3 * MIB)) < 200 * KIB, 'nor the padding of a window')
   t.is(searched(concat([source.subarray(0, 2 * MIB), noise(3 * MIB, 2)])), source.length)
 })
 
