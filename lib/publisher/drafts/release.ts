@@ -1,4 +1,5 @@
 /** Validates a release proposal and turns it into a draft. */
+import type { Manifest } from '../../core/artifact/manifest.ts'
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { planRules } from '../../core/evidence/modes.ts'
 import { OtaError } from '../../core/base/errors.ts'
@@ -44,7 +45,12 @@ export interface SignedNumbers {
 }
 
 export interface Proposal {
-  readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]
+  readonly packs: readonly {
+    readonly file: PackFile
+    readonly otaJson: OtaJson
+    /** Of a published tree, which has no folder. */
+    readonly manifest?: Manifest
+  }[]
   /** Source of the packs; null if it is not published. */
   readonly source: Source | null
   readonly channel: string

@@ -23,11 +23,11 @@ async function setParams(publisher: PublisherContext, { treeDigest }: Artifact):
 export async function refuseMissingParams(
   publisher: PublisherContext,
   current: KnownRelease | null,
-  { file: { artifact, folder }, otaJson }: Proposal['packs'][number]
+  { file: { artifact, folder }, otaJson, manifest: published }: Proposal['packs'][number]
 ): Promise<void> {
   const before = otaJson.params.size === 0 ? null : matchingArtifact(current, artifact)
   if (before === null) return
-  const manifest = await cachedManifest(publisher, artifact.treeDigest)
+  const manifest = published ?? (await cachedManifest(publisher, artifact.treeDigest))
   // A dry run caches no manifest.
   const hasFile =
     manifest?.entries.some(({ path }) => path === paramsFile) ??

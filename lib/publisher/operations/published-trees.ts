@@ -144,7 +144,7 @@ async function readPublishedTree(
     const named = ignored.length > 0 ? release.body.policy.targeting.requires.daemon : ''
     const daemon = named || required?.version
     const plain = { ...artifact, tree, patch: hasPatches ? patch : null }
-    const pack = { file: { artifact: plain, folder, ...(daemon && { daemon }) }, otaJson }
+    const pack = { file: { artifact: plain, folder, ...(daemon && { daemon }) }, otaJson, manifest }
     await check?.(pack, files.view(publisher.disk, folder))
     const layout =
       hasPatches && !isPrivate ? null : await cacheBlocks(operation, stored, files.head)
@@ -156,10 +156,11 @@ async function readPublishedTree(
 async function withPatches(
   operation: Operation,
   session: PeerSession,
-  { file, otaJson, published, toPatch: pack }: PublishedTree,
+  { published, toPatch: pack, ...content }: PublishedTree,
   replacedBytesMax: number
 ): Promise<ReleasePack> {
-  if (pack === null) return { file, otaJson }
+  if (pack === null) return content
+  const { file, otaJson } = content
   const findTrees: typeof findBaseTrees = async (publisher, bases, options) => {
     const cores = [published, ...bases.map(({ artifact }) => artifact)].map(({ tree }) => tree)
     return await withCores(operation, session, cores, (store) =>
@@ -187,7 +188,7 @@ async function withPatches(
     { file, otaJson, pack, exclude: [] },
     { enabled: true, from: [], memoryBytes: null, compression: 'fast', findTrees }
   )
-  return { file: result.file, otaJson }
+  return { ...content, file: result.file }
 }
 
 /** Caches the plaintext of a published source, so that it can be encrypted again. */

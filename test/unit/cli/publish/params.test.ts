@@ -1,6 +1,7 @@
 // Tests how the publisher validates, diffs and displays parameters before signing.
-import { rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
+import { openContext } from '../../../../lib/publisher/open-context.ts'
 import {
   InProcessSigners,
   useFastKeyDerivation,
@@ -95,4 +96,27 @@ test('a release cannot lose the values of the last one by accident', async (t) =
   const { stdout } = await signers.run('a', 'review', 'file:1.3.2.req')
   t.ok(stdout.includes('rate: 10, was 20') && stdout.includes('those before 0.34.0 keep'), stdout)
   await publish('1.4.0', {})
+})
+
+test('a dry run of promote decides as the command does, in a home that did not pack', async (t) => {
+  for (const [params, exit] of [
+    [{ rate: 30 }, 0],
+    [null, 2]
+  ] as const) {
+    const signers = new InProcessSigners(await t.tmp())
+    await signers.must('a', 'init', '--name', 'demo', '--solo')
+    const offline = ['--alone', '-y']
+    writeVersion(signers, '1.0.0', { rate: 20 })
+    await signers.must('a', 'release', 'file:build', ...offline)
+    const { packs } = openContext(signers.person('a').home, {}).paths
+    const before = new Set(readdirSync(packs))
+    writeVersion(signers, '2.0.0', params)
+    await signers.must('a', 'release', 'file:build', '--channel', 'staging', ...offline)
+    for (const name of readdirSync(packs)) if (!before.has(name)) rmSync(`${packs}/${name}`)
+    rmSync(signers.file('build'), { recursive: true })
+    for (const flags of [['--dry-run'], []]) {
+      const result = await signers.run('a', 'promote', 'staging', ...offline, ...flags)
+      t.is(result.exit, exit, `${flags.join()} ${result.stderr}`)
+    }
+  }
 })
