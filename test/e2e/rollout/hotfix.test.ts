@@ -4,7 +4,7 @@ import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { inServiceExtension } from '../../../lib/core/records/authority/in-service-extension.ts'
 import { withImmediate } from '../../../lib/core/records/authority/pace-extension.ts'
-import { asHotfix } from '../../../lib/core/rollout/plan/immediate-plan.ts'
+import { asHotfix, withoutStages } from '../../../lib/core/rollout/plan/immediate-plan.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { channelReleases } from '../../../lib/core/rollout/state/release-facts.ts'
 import { SimulatedFleet, type Behaviour } from '../../support/core/rollout/simulated-fleet.ts'
@@ -56,6 +56,43 @@ test('a hotfix that crashes, at once or after seconds, stops at its first node',
       fleet.run(2 * MINUTE, isHalted)
       t.alike([isHalted(), tried(release)], [true, 1], `${nodes} nodes, ${behaviour}`)
     }
+  }
+})
+
+/** A fleet that has just been set up, or was off for so long that its census has expired. */
+function uncountedFleets(hotfixBehaves: Behaviour, hurry = asHotfix) {
+  return [2, 3, 4, 5, 8].flatMap((nodes) =>
+    [5, 15, 30, 45].flatMap((seconds) =>
+      [0, 5 * HOUR].map((offMs) => {
+        const fleet = new SimulatedFleet({ nodes, behaves: () => hotfixBehaves })
+        fleet.installFirst(compilePlan('auto', { nodes }), offMs ? 2 * MINUTE : seconds * SECOND)
+        if (offMs > 0) {
+          fleet.nowMs += offMs
+          for (const node of fleet.nodes) fleet.step(node)
+          fleet.wake()
+          fleet.run(seconds * SECOND)
+        }
+        const release = fleet.release(2, hurry(compilePlan('urgent', { nodes })))
+        return { fleet, release, label: `${nodes} nodes, ${seconds} s after ${offMs} ms off` }
+      })
+    )
+  )
+}
+
+test('a hotfix or rollback completes only with the nodes that have just started', (t) => {
+  const fleets = [asHotfix, withoutStages].flatMap((hurry) => uncountedFleets('good', hurry))
+  for (const { fleet, release, label } of fleets) {
+    const isComplete = () =>
+      fleet.nodes.some(({ decision }) => decision?.completed.map(toHex).includes(toHex(release)))
+    fleet.run(5 * MINUTE, isComplete)
+    t.alike([isComplete(), fleet.running(release)], [true, fleet.nodes.length], label)
+  }
+})
+
+test('a hotfix that crashes reaches only one of the nodes that have just started', (t) => {
+  for (const { fleet, release, label } of uncountedFleets('crash')) {
+    fleet.run(5 * MINUTE)
+    t.is(fleet.nodes.filter(({ attempts }) => attempts.includes(toHex(release))).length, 1, label)
   }
 })
 

@@ -1,5 +1,5 @@
 /** Decides when this node publishes a census entry, and builds it. */
-import { alloc, toHex, type Bytes } from '../../base/bytes.ts'
+import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { censusCutoff, censusSalt, censusTicket } from '../../evidence/draws.ts'
 import { log2q } from '../../evidence/fixed-point.ts'
@@ -75,7 +75,7 @@ export function takeCensus(
       }
   // Wait until this node's membership is known; the entry would not count without it.
   const isReady =
-    (self.shortLived === true || wakeup.reached(due.dueMs)) &&
+    (self.shortLived === true || wakeup.reached(due.dueMs) || isMissedByQueue(input, open)) &&
     input.pool.memberOf(self.nodeKey) !== null
   if (due.isPublished || !isReady) return { memory: due, evidence: [] }
   // Small fleets are counted in full, including nodes that have just returned.
@@ -96,6 +96,12 @@ export function takeCensus(
     (open !== null && (missingApproval(input, open) !== null || awaitsAttestations(input, open)))
   const evidence = sampled ? [draftCensus(input, anchor, { interval, seq: 0, isWaiting })] : []
   return { memory: updated, evidence }
+}
+
+/** A queue consists of the census, and an immediate one can end before the usual delay does. */
+function isMissedByQueue({ pool, nowMs, self }: DecideInput, open: ReleaseFacts | null): boolean {
+  if (!open?.rollout.rules.isImmediate || open.rollout.rules.hasStages) return false
+  return !pool.members(nowMs).some(({ key }) => equal(key, self.nodeKey))
 }
 
 /** Whether only this node's `policy.attest` keeps it from a queue, which would wait for it in turn. */
