@@ -65,6 +65,8 @@ interface State {
   sentMs: number
   /** The peer's latest summaries of the sets that differed, or null before its first SUM. */
   received: Map<string, Sum> | null
+  /** The sets that the peer has summarized while this node did not know their release. */
+  readonly premature: Map<string, SetRef>
 }
 
 /** A completed SUM exchange. */
@@ -129,7 +131,8 @@ export class AntiEntropy {
     const sums = new TokenBucket(clock, 2 * firstFrames, perSecond)
     const steps = new TokenBucket(clock, 4 * firstFrames * sumMax, () => sumMax * perSecond())
     const initial = { hasBegun: false, offset: 0, startedMs: null, differs: false, sentMs: 0 }
-    this.#states.set(peer, { sums, steps, joinedMs: clock.steadyMs(), received: null, ...initial })
+    const known = { received: null, premature: new Map<string, SetRef>() }
+    this.#states.set(peer, { sums, steps, joinedMs: clock.steadyMs(), ...known, ...initial })
   }
 
   left(peer: Peer): void {
@@ -159,7 +162,8 @@ export class AntiEntropy {
   start(peer: Peer, frames = 1): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
-    const views = [...this.#setsFor(peer), ...this.#missingSets(state)]
+    const held = this.#setsFor(peer)
+    const views = [...held, ...this.#missingSets(state, held)]
       .filter(({ ref }) => storesEvidence(peer, ref.type))
       .toSorted(byPriority)
     state.startedMs = state.sentMs = this.#context.clock.steadyMs()
@@ -184,7 +188,11 @@ export class AntiEntropy {
     if (state?.sums.take() !== true) return false
     const differing = this.#differing(peer, sums)
     state.received ??= new Map()
-    for (const { set } of sums) state.received.delete(setKey(set))
+    for (const { set } of sums) {
+      state.received.delete(setKey(set))
+      if (this.#context.pool.wantsSet?.(set) === false) state.premature.set(setKey(set), set)
+    }
+    evictOldest(state.premature, firstFrames * sumMax)
     for (const { remote, view } of differing) {
       state.received.set(setKey(remote.set), remote)
       this.syncSet(peer, remote.set, view)
@@ -285,13 +293,17 @@ export class AntiEntropy {
 
   /**
    * A round compares only the sets that it names, and a peer's first summaries can arrive before the
-   * releases that they concern. A new node would then count as synced without having any verdict.
+   * releases that they concern. A new node would then count as synced without any verdict or report.
    */
-  #missingSets({ joinedMs }: State): readonly SetView[] {
+  #missingSets({ joinedMs, premature }: State, held: readonly SetView[]): readonly SetView[] {
     const { pool, clock } = this.#context
-    return clock.steadyMs() < joinedMs + quietAfterMs
-      ? (pool.missingSets?.() ?? []).map(emptySet)
-      : []
+    if (clock.steadyMs() >= joinedMs + quietAfterMs) return []
+    const offered = [...premature.values()].filter((set) => pool.wantsSet?.(set))
+    const sets = new Map(
+      [...(pool.missingSets?.() ?? []), ...offered].map((set) => [setKey(set), set])
+    )
+    for (const { ref } of held) sets.delete(setKey(ref))
+    return Array.from(sets.values(), emptySet)
   }
 
   /** The memberships of departed nodes are compared only with a peer that expects them. */

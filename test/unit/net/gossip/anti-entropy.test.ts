@@ -6,7 +6,7 @@ import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Peer } from '../../../../lib/net/gossip/peer.ts'
 import type { GossipContext } from '../../../../lib/net/gossip/context.ts'
 import { Broadcast } from '../../../../lib/net/gossip/evidence/broadcast.ts'
-import { AntiEntropy } from '../../../../lib/net/gossip/evidence/anti-entropy.ts'
+import { AntiEntropy, summarizeSet } from '../../../../lib/net/gossip/evidence/anti-entropy.ts'
 import { decodePush } from '../../../../lib/core/records/frames/evidence.ts'
 import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
 import { setKey, type SetRef } from '../../../../lib/core/records/frames/set-ref.ts'
@@ -176,4 +176,38 @@ test('a round with a new peer asks for the verdicts that the node lacks', async 
   await clock.drive(2 * MINUTE)
   antiEntropy.start(peer)
   t.alike(asked, [], 'later rounds do not pay for that')
+})
+
+test('a round asks for the reports that a peer had summarized before their release was known', (t) => {
+  const policy = compilePlan('auto', { nodes: 3 })
+  const fleet = new SimulatedFleet({ nodes: 3 })
+  fleet.installFirst(policy, 2 * MINUTE)
+  const before = new Pool(fleet.trustState)
+  const release = fleet.release(2, policy)
+  fleet.run(10 * MINUTE, () => fleet.running(release) > 0)
+  const reports = fleet.pool.sets().find((set) => set.ref.type === EVIDENCE.enrol)!
+  let asked: readonly string[] = []
+  const send = (number: number, bytes: Bytes): void => {
+    if (number === FRAME.sums) asked = decodeSums(bytes).map(({ set }) => setKey(set))
+  }
+  const peer = { hello: null, member: null, sids: () => new Map(), send } as unknown as Peer
+  const context = {
+    clock: new DrivenClock(),
+    random: new SeededRandom(1),
+    pool: before,
+    scaled: (ms: number) => ms
+  }
+  const antiEntropy = new AntiEntropy(context as unknown as GossipContext, {} as Broadcast)
+  t.teardown(() => antiEntropy.close())
+  const timesAsked = (): number => {
+    antiEntropy.start(peer)
+    return asked.filter((key) => key === setKey(reports.ref)).length
+  }
+  antiEntropy.joined(peer)
+  antiEntropy.handleSums(peer, [summarizeSet(peer, reports)])
+  t.is(timesAsked(), 0, 'not while the release is unknown')
+  context.pool = new Pool(fleet.trustState)
+  t.is(timesAsked(), 1, 'the node would count as synced without knowing of the canary')
+  context.pool = fleet.pool
+  t.is(timesAsked(), 1, 'a set that the node holds is named once')
 })
