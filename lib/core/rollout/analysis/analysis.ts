@@ -61,7 +61,7 @@ export interface ReplacedVersion {
 
 /** The requests of one scope since they began to fail. The times are ages of the attempt. */
 export interface Streak extends Tally {
-  /** The failures of the first window, if that was partly before the onset and is not in the tally. */
+  /** The added errors of the first window, if that was partly before the onset and is not in the tally. */
   readonly earlier: number
   readonly onsetMs: number
   /** The end of the last window in which requests failed. */

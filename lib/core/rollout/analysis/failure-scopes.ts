@@ -1,5 +1,7 @@
 /** Counts the server errors that the old version did not give: on all routes together, and path by path. */
+import { memoize } from '../../base/memoize.ts'
 import { unmatchedRoute } from '../../records/measurement.ts'
+import { minRequests } from '../plan/analysis-settings.ts'
 import { isUserRoute } from './routes.ts'
 import { emptyRoute, type Sample } from './sample.ts'
 import { minBadRequests } from './signal.ts'
@@ -57,6 +59,33 @@ export function errorsByScope(sample: Sample, counts: (scope: string) => boolean
   if (counts(unmatchedRoute))
     tallies.set(unmatchedRoute, addTallies(known, { failed: failures, requests: failures }))
   return tallies
+}
+
+/** Leaves out the scopes in which failures are nothing new. */
+export function errorsAfter(baseline: Sample, sample: Sample): Tallies {
+  const failed = failedScopes(baseline)
+  return errorsByScope(sample, (scope) => !failed.includes(scope))
+}
+
+const usualErrors = memoize((baseline: Sample) => errorsAfter(baseline, baseline))
+
+/** The share of a scope's requests that a baseline has failed. A few requests show little. */
+export function usualShare(baseline: Sample, scope: string): number {
+  const { failed, requests } = usualErrors(baseline).get(scope) ?? noTally
+  return failed / Math.max(minRequests, requests)
+}
+
+/** The errors beyond those that the baseline's version would have given. */
+export function addedErrors({ failed, requests }: Tally, baseline: Sample, scope: string): number {
+  return Math.max(0, failed - Math.floor(usualShare(baseline, scope) * requests))
+}
+
+/** Whether the routes have at least as many errors beyond the usual as the paths that have never worked. */
+export function isMostlyOnRoutes(sample: Sample, baseline: Sample): boolean {
+  const onRoutes = errorsAfter(baseline, sample).get(allRoutes) ?? noTally
+  return (
+    addedErrors(onRoutes, baseline, allRoutes) >= (sample.routes.get(unmatchedRoute)?.failures ?? 0)
+  )
 }
 
 export function hasSucceededOn({ routes }: Sample, route: string): boolean {

@@ -13,13 +13,17 @@ import {
   type Streak
 } from './analysis.ts'
 import {
+  addedErrors,
   allRoutes,
+  errorsAfter,
   errorsByPath,
   errorsByScope,
   failedScopes,
   failingPathsOf,
   hasSucceededOn,
+  isMostlyOnRoutes,
   isPath,
+  usualShare,
   withoutPaths
 } from './failure-scopes.ts'
 import { userOutcomes } from './routes.ts'
@@ -89,8 +93,8 @@ export function followStreaks(
     if ([scope, allRoutes].some((one) => mayHaveOnset(beside.get(one) ?? noTally))) continue
     const tally = tallies.get(scope) ?? noTally
     const streak =
-      extend(scope, gross.streaks.get(scope), tally, ageMs) ??
-      begin(tally, ageMs, Math.min(window.durationMs, longestOnsetMs(settings)))
+      extend(scope, gross.streaks.get(scope), tally, analysis) ??
+      begin(scope, tally, analysis, Math.min(window.durationMs, longestOnsetMs(settings)))
     if (streak && (scope === allRoutes || !hasPaused(streak, ageMs, settings)))
       streaks.set(scope, streak)
   }
@@ -100,7 +104,8 @@ export function followStreaks(
   const hasEnded = (scope: string): boolean =>
     !streaks.has(scope) && (tallies.has(scope) || beside.has(scope))
   const hasComeAndGone = [...gross.streaks].some(
-    (one) => isFailing(one, notable) && hasEnded(one[0]) && one[1].onsetMs > settings.minWarmUpMs
+    (one) =>
+      isFailing(one, notable, analysis) && hasEnded(one[0]) && one[1].onsetMs > settings.minWarmUpMs
   )
   const isUnsteady = gross.isUnsteady || hasComeAndGone
   return { ...analysis, gross: { ...gross, streaks, sample, isUnsteady } }
@@ -140,25 +145,32 @@ function newErrorsOf(
     (!ignoresNewPaths || scope === allRoutes || hasSucceededOn(baseline, scope))
 }
 
-function neededShare(scope: string): number {
-  return isPath(scope) ? share.nearlyAll : share.most
+/** The shares are those of the requests that the old version would have served. */
+function neededShare(scope: string, { baseline }: Analysis): number {
+  const usual = usualShare(baseline, scope)
+  return usual + (1 - usual) * (isPath(scope) ? share.nearlyAll : share.most)
 }
 
-function isFailingWindow(scope: string, { failed, requests }: Tally): boolean {
-  return failed > windowShare * neededShare(scope) * requests
+function isFailingWindow(scope: string, { failed, requests }: Tally, analysis: Analysis): boolean {
+  return failed > windowShare * neededShare(scope, analysis) * requests
 }
 
 function mayHaveOnset({ failed, requests }: Tally): boolean {
   return failed > 0 && failed >= onsetShare * requests
 }
 
-function begin(tally: Tally, ageMs: number, windowMs: number): Streak | null {
+function begin(
+  scope: string,
+  tally: Tally,
+  { ageMs, baseline }: Analysis,
+  windowMs: number
+): Streak | null {
   const { failed, requests } = tally
   if (!mayHaveOnset(tally)) return null
   const times = { onsetMs: ageMs - (windowMs * failed) / requests, lastMs: ageMs, recovered: 0 }
   return failed > share.nearlyAll * requests
     ? { ...tally, ...times, earlier: 0 }
-    : { ...noTally, ...times, earlier: failed }
+    : { ...noTally, ...times, earlier: addedErrors(tally, baseline, scope) }
 }
 
 /** Null if the window ends the streak. One with few requests may have no failure by chance. */
@@ -166,23 +178,29 @@ function extend(
   scope: string,
   streak: Streak | undefined,
   tally: Tally,
-  ageMs: number
+  analysis: Analysis
 ): Streak | null {
   if (streak === undefined) return null
   const sum = { ...streak, ...addTallies(streak, tally) }
-  if (isFailingWindow(scope, tally)) return { ...sum, lastMs: ageMs, recovered: 0 }
+  if (isFailingWindow(scope, tally, analysis))
+    return { ...sum, lastMs: analysis.ageMs, recovered: 0 }
   if (tally.requests === 0) return streak
   const surplus = tally.requests - tally.failed - successesPerFailure * tally.failed
   const recovered = streak.recovered + Math.max(1, surplus)
-  return recovered < notable && isFailingWindow(scope, sum) ? { ...sum, recovered } : null
+  return recovered < notable && isFailingWindow(scope, sum, analysis) ? { ...sum, recovered } : null
 }
 
 function failuresOf({ failed, earlier }: Streak): number {
   return failed + earlier
 }
 
-function isFailing([scope, streak]: Entry, failures: number): boolean {
-  return failuresOf(streak) >= failures && streak.failed > neededShare(scope) * streak.requests
+function newFailuresOf([scope, streak]: Entry, { baseline }: Analysis): number {
+  return streak.earlier + addedErrors(streak, baseline, scope)
+}
+
+function isFailing([scope, streak]: Entry, failures: number, analysis: Analysis): boolean {
+  const isMost = streak.failed > neededShare(scope, analysis) * streak.requests
+  return isMost && newFailuresOf([scope, streak], analysis) >= failures
 }
 
 /** All routes first, and then a path, which can be named. */
@@ -200,10 +218,10 @@ function grossFailures(analysis: Analysis): readonly Entry[] {
     scope === allRoutes &&
     analysis.confirmations > 0 &&
     (analysis.repeats?.onsetMs ?? null) !== null &&
-    failuresOf(streak) >= minFailures &&
-    isFailingWindow(scope, streak)
+    newFailuresOf([scope, streak], analysis) >= minFailures &&
+    isFailingWindow(scope, streak, analysis)
   return streaksOf(analysis).filter(
-    (one) => (isFailing(one, minFailures) || hasReturned(one)) && one[1].recovered === 0
+    (one) => (isFailing(one, minFailures, analysis) || hasReturned(one)) && one[1].recovered === 0
   )
 }
 
@@ -221,7 +239,7 @@ export function hasFreshFailures(analysis: Analysis, settings: AnalysisSettings)
 /** Whether a gross failure may have begun. The node reports no success meanwhile. */
 export function isFailingGrossly(analysis: Analysis, settings: AnalysisSettings): boolean {
   return streaksOf(analysis).some(
-    (one) => isFailing(one, notable) && isFresh(one[1], analysis, settings)
+    (one) => isFailing(one, notable, analysis) && isFresh(one[1], analysis, settings)
   )
 }
 
@@ -332,8 +350,11 @@ export function resemblesOutage(analysis: Analysis, settings: AnalysisSettings):
 export function withGrossFinding(before: Analysis, judged: Analysis): Analysis {
   const [failure] = grossFailures(before)
   if (failure === undefined || before.gross === null) return judged
-  const [scope, { onsetMs }] = failure
+  const [failing, { onsetMs }] = failure
   const { sample } = before.gross
+  // That scope includes the routes, and can pass the needed share before they do.
+  const isOnRoutes = failing === unmatchedRoute && isMostlyOnRoutes(sample, before.baseline)
+  const scope = isOnRoutes ? allRoutes : failing
   const gross = { ...before.gross, sample: emptySample, found: { scope, onsetMs } }
   const isNewPath = scope !== allRoutes && !sample.routes.has(scope)
   const isNamed = judged.signal === newPathSignal && isNewPath && isPath(scope)
@@ -360,12 +381,10 @@ const assumedShare = { served: 0.02, unknown: 0.0001 }
 export function grossSignal({ gross, baseline, signal, route }: Analysis): Signal | null {
   if (!gross?.found || signal === null) return null
   const { scope } = gross.found
-  const failedBefore = failedScopes(baseline)
-  const counts = (one: string): boolean => !failedBefore.includes(one)
   // Clients may ask for a new page only while the release links to it.
   const isServed = !isPath(scope) || hasSucceededOn(baseline, scope)
   const tallyIn = (sample: Sample): Tally => {
-    const own = errorsByScope(sample, counts).get(scope) ?? noTally
+    const own = errorsAfter(baseline, sample).get(scope) ?? noTally
     const all = [...errorsByPath(sample).values()].reduce(addTallies, noTally)
     return isServed ? own : { failed: own.failed, requests: all.requests }
   }

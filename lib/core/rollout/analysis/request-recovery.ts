@@ -103,6 +103,9 @@ function checkRecovery(
     replaced?.isProven === false && state !== 'regressed' && !context.failsOnOldNodes
   const old = isOwnFault ? signal.observe(replaced.before) : null
   if (hasRecovered(now, regression, old)) {
+    // On a quiet app, a minute can pass without a failure by chance.
+    if (isTest && analysis.gross?.found && now.total * badShare(regression) < minBadRequests)
+      return pending
     if (isTest && failsOtherRequests(analysis, recent, settings))
       return [{ ...checked, lastingSignal: null }, 'fails-otherwise']
     if (state === 'regressed' || !mayComeAndGo(analysis, settings)) return [checked, 'recovered']
