@@ -104,6 +104,8 @@ export type Event =
       /** Some clients leave the replaced version only when it is stopped. */
       readonly needsSignal: boolean
     }
+  /** The pause waits for long requests, or that wait is over. */
+  | { readonly tag: 'pause'; readonly hasBegun: boolean }
   /** The process missed two watchdog heartbeats. */
   | { readonly tag: 'watchdog'; readonly slot: SlotName }
   /** The process exceeded its own memory limit; `exited` follows. */

@@ -24,7 +24,7 @@ import { applySettings, retryWithNewSettings } from './edges/new-settings.ts'
 import { onSwitchFailed, onVersionSwitched } from './edges/failed-rollback.ts'
 import { onConversion } from './edges/failed-conversion.ts'
 import { onGroupEvent } from './edges/group-events.ts'
-import { abortHandover } from './edges/handover.ts'
+import { abortHandover, onPause } from './edges/handover.ts'
 import * as preInstall from './edges/pre-install-check.ts'
 import { onFirstInstallEvent } from './edges/late-first-install.ts'
 import { followLateWait } from './edges/late-failure.ts'
@@ -79,6 +79,7 @@ function handle(builder: StepBuilder, event: Event): boolean {
   if (event.tag === 'reconfigured') return retryWithNewSettings(builder, event)
   if (event.tag === 'apply-settings') return applySettings(builder, event)
   if (event.tag === 'traffic') return onTraffic(builder, event)
+  if (event.tag === 'pause') return onPause(builder, event)
   if (event.tag === 'own-files') return onOwnFiles(builder, event)
   if (event.tag === 'process-finding') return onProcessFinding(builder, event)
   if (event.tag === 'analysis') return onAnalysis(builder, event)
@@ -107,6 +108,7 @@ type DispatchedEvent = Exclude<
       | 'apply-settings'
       | 'process-finding'
       | 'traffic'
+      | 'pause'
       | 'own-files'
       | 'still-starting'
       | 'start-again'

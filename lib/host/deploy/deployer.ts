@@ -38,7 +38,7 @@ import { openRunFile, type RunFile } from './home/run-file.ts'
 import { TemporaryFiles } from './home/temporary-files.ts'
 import { takeLock } from './home/lock.ts'
 import { AppMeasurements } from './measure/app-measurements.ts'
-import { FileExecutor, isRollbackPlan } from './install/file-executor.ts'
+import { FileExecutor, isHotfixPlan, isRollbackPlan } from './install/file-executor.ts'
 import { lacksMemory, residentBytes } from './requirements/memory-check.ts'
 import { ProcessExecutor, type ProcessCommand } from './supervisor/process-executor.ts'
 import { ProcessMonitor } from './supervisor/process-monitor.ts'
@@ -378,6 +378,7 @@ export class Deployer extends Resource {
       client,
       verify: async (release) =>
         this.repair.guard?.verified === release ? null : await this.#files.verifyInstalled(release),
+      isHotfix: (release) => isHotfixPlan(this.#options.release(release)?.policy),
       countCrash: (crash) => this.furtherProcesses.health.countMainCrash(crash),
       read: this.traffic.addMetric
     })

@@ -6,6 +6,16 @@
 /** After a client has waited this long, connections that would never end by themselves are closed. */
 export const busyCloseMs = 3_000
 
+/** A request that lasts longer would keep the other clients waiting noticeably. */
+export const longRequestMs = 2_000
+
+/** Before a pause, the wait for long requests, during which every client is still served. */
+export interface RequestWait {
+  readonly forMs: number
+  /** Replaces that of the drain if long requests keep overlapping, but none outlasts the wait. */
+  readonly stallMaxMs: number
+}
+
 export interface DrainLimits {
   readonly drainMaxMs: number
   /** How long the drain may keep a new client waiting. Absent: only `drainMaxMs` applies. */

@@ -8,8 +8,9 @@ import type { RouteMemory } from './measure/route-memory.ts'
 import type { ServingMode } from './types.ts'
 import type { RelayTarget } from './relay-connection.ts'
 import { HoldSupervisor } from './hold/supervisor.ts'
-import type { DrainTimeouts, EarlyStop } from './drain-timeouts.ts'
+import type { DrainTimeouts, EarlyStop, RequestWait } from './drain-timeouts.ts'
 import { Relay } from './relay.ts'
+import { awaitLongRequests } from './relay-drain.ts'
 import { PublicAddresses } from './public-addresses.ts'
 import type { AppSlot } from './slot.ts'
 import { pickSide, type Split } from './split.ts'
@@ -61,17 +62,6 @@ export class Frontend {
     return this.#hold.pid === null ? null : this.#hold
   }
 
-  /** To be called before each start of a process. Rejects if it cannot have its addresses. */
-  async prepare(slot: 'a' | 'b'): Promise<void> {
-    this.#applyWait(slot)
-    await this.addresses.prepare(slot)
-  }
-
-  #applyWait(slot: 'a' | 'b'): void {
-    const waitMs = this.addresses.of(slot)[0]?.waitMs
-    if (waitMs !== undefined) this.#hold.wait(waitMs)
-  }
-
   /** Makes both proxies use the home's current asset index. */
   loadAssets(home: string, routes: RouteMemory): void {
     const folder = assetFolder(home)
@@ -81,6 +71,13 @@ export class Frontend {
 
   block(slot: 'a' | 'b', ports: readonly number[]): void {
     this.#hold.block(slot, ports)
+  }
+
+  /** Resolves at a good moment for a pause. `route` or `reroute` must follow. */
+  async awaitLongRequests(wait: RequestWait): Promise<void> {
+    const { active } = this.#routes
+    if (active?.serving === 'hold') await this.#hold.awaitLongRequests(wait)
+    else if (active !== null) await awaitLongRequests(active.target, wait.forMs)
   }
 
   /** A change of the route ends a split. */
@@ -125,7 +122,6 @@ export class Frontend {
     if (active !== null) {
       this.#relay.names = active.names
       this.#relay.endStall()
-      this.#applyWait(active.key)
       this.addresses.update(this.#options.failed)
     }
     if (this.#routes.split === null) this.#moveClients()

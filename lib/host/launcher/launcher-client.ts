@@ -96,8 +96,12 @@ export class LauncherClient {
     return { client, view: view as unknown as LauncherView }
   }
 
-  /** Sends a request. Throws `LauncherRefusal`, or `TIMEOUT` after 30 s. */
-  async request(command: string, fields: object = {}): Promise<Record<string, unknown>> {
+  /** Sends a request. Throws `LauncherRefusal`, or `TIMEOUT` after 30 s plus `extraMs`. */
+  async request(
+    command: string,
+    fields: object = {},
+    extraMs = 0
+  ): Promise<Record<string, unknown>> {
     const id = ++this.#lastId
     const request = { ...fields, id, do: command }
     // At a longer line, the launcher would close the connection.
@@ -109,7 +113,7 @@ export class LauncherClient {
       const timer = setTimeout(() => {
         this.#pending.delete(id)
         reject(new OtaError('TIMEOUT', `the launcher did not answer "${command}"`))
-      }, requestTimeoutMs)
+      }, requestTimeoutMs + extraMs)
       this.#pending.set(id, (value) => {
         clearTimeout(timer)
         resolve(value)

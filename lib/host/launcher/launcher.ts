@@ -25,19 +25,20 @@ import { isSendable } from './app-channel.ts'
 import type { SavedApp } from './app-file.ts'
 import type { LaunchConfig, LauncherView, OutputListener, SpawnOrder } from './types.ts'
 import { DaemonSupervisor } from './daemon-supervisor.ts'
+import type { RequestWait } from './drain-timeouts.ts'
 import { Frontend } from './frontend.ts'
 import { describeKill, recordKill, type KillListener } from './kill-log.ts'
 import { Incarnation } from './incarnation.ts'
 import {
   backlogOf,
+  parseRequestWait,
   parseShutdownOptions,
   parseSpawnOrder,
   servingOf,
   signalOf,
   parseSlot,
   parseSplit,
-  requireString,
-  waitOf
+  requireString
 } from './requests.ts'
 import { RouteMemory } from './measure/route-memory.ts'
 import { TimedOutputLog } from './output-times.ts'
@@ -249,7 +250,7 @@ export class Launcher {
         this.#onOutput(name, bytes)
       },
       confine: async (order) => {
-        await this.#front.prepare(name)
+        await this.#front.addresses.prepare(name)
         return await this.#confinement.confine(name, order)
       },
       drain: async (target, how, stop) => await this.#front.drain(name, target, how, stop),
@@ -293,6 +294,14 @@ export class Launcher {
     this.#hasRouted = true
     this.#processes.onRoute(slot)
     await this.#front.route(slot)
+  }
+
+  /** A daemon that has taken control during the wait believes that the app is still served. */
+  async #pause(wait: RequestWait): Promise<void> {
+    const { terms } = this.#server
+    await this.#front.awaitLongRequests(wait)
+    if (terms === this.#server.terms && this.#stopped === null) await this.#route(null)
+    else await this.#front.reroute()
   }
 
   #counter(): Incarnation {
@@ -353,7 +362,8 @@ export class Launcher {
       case 'signal':
         return { sent: this.#slots[parseSlot(slot)].signal(signalOf(request['sig'])) }
       case 'route':
-        await this.#route(slot === null ? null : parseSlot(slot))
+        if (slot === null && 'wait' in request) await this.#pause(parseRequestWait(request['wait']))
+        else await this.#route(slot === null ? null : parseSlot(slot))
         return {}
       case 'split':
         return { applied: this.#front.setSplit(parseSplit(request['split'])) }
@@ -397,9 +407,8 @@ export class Launcher {
     refuse(listenViolation(policyOf(this.#config), address))
     const backlog = backlogOf(request['backlog'])
     const how = servingOf(request['how'])
-    const waitMs = waitOf(request['waitMs'])
     const name = requireString(request, 'name')
-    return await this.#front.addresses.request({ name, addr: address, how, backlog, waitMs })
+    return await this.#front.addresses.request({ name, addr: address, how, backlog })
   }
 
   async #startApp(name: 'a' | 'b', order: SpawnOrder, restart: boolean): Promise<void> {

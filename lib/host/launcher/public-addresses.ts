@@ -17,8 +17,6 @@ export type Listen = {
   readonly addr: string
   readonly how: ServingMode
   readonly backlog?: number | undefined
-  /** With `hold`: how long a request may be queued. */
-  readonly waitMs?: number | undefined
 }
 
 interface PublicAddressesOptions {

@@ -12,6 +12,7 @@ import {
   type Chunk,
   type ProxySocket
 } from './socket-io.ts'
+import { queueMaxMs, type SendResult } from './wait-queue.ts'
 import { batchTimeMs, flushSoon } from './write-batch.ts'
 import type { ProxyProtocol } from '../../core/records/ota-json/probes.ts'
 
@@ -51,14 +52,13 @@ export interface LinkOptions {
   readonly target: (client: Socket) => RelayTarget | null
   /** The target's address; null if it is not reachable yet. */
   readonly address: (target: RelayTarget, name: string) => UpstreamAddress | null
-  /** Timeout for connecting to a target. */
-  readonly findMs: number
+  /** Takes a connection that has no process yet, and later calls `connect` or `expire`. */
+  readonly enqueue: (link: RelayConnection) => void
   readonly refused: () => void
   /** Called while the client waits because no process serves. */
   readonly stalled: () => void
 }
 
-const retryMs = 20
 /** For this long, a connection without a request counts as new rather than idle. */
 const firstMs = 5_000
 /** Bytes within this time mean that an answer is still flowing. */
@@ -96,6 +96,8 @@ export class RelayConnection {
   /** The start of a request, which waits while the connection moves. */
   #carried: Chunk | null = null
   #bytesDownAtSignal = Infinity
+  /** Set from the moment it leaves the queue until the app has answered. */
+  #done: ((result: SendResult) => void) | null = null
   #isLost = false
   #finished = false
 
@@ -104,7 +106,7 @@ export class RelayConnection {
     const client = withSharedReads(accepted, (chunk) => this.#forwardClient(chunk))
     this.#client = client
     this.#options = options
-    this.#deadline = performance.now() + options.findMs
+    this.#deadline = performance.now() + queueMaxMs
     client.setNoDelay(true)
     client.on('error', () => this.#finish())
     client.on('close', () => this.#finish())
@@ -120,6 +122,12 @@ export class RelayConnection {
   /** How often the client began to send: at the start, or after bytes from the app. */
   get requests(): number {
     return this.#requests
+  }
+
+  /** Only in a protocol that shows where a request ends. */
+  get hasOpenRequest(): boolean {
+    const activity = this.#observer?.activity
+    return activity === 'request' || (activity === 'idle' && this.#client.writableNeedDrain)
   }
 
   /** An event stream or a tunnel, such as a WebSocket. */
@@ -139,6 +147,26 @@ export class RelayConnection {
   /** The app has sent something since its stop signal, which is taken for a GOAWAY. */
   get hasAppAnsweredSignal(): boolean {
     return this.#bytesDown > this.#bytesDownAtSignal
+  }
+
+  /** Whether a process serves. */
+  get hasTarget(): boolean {
+    return this.#options.target(this.#client) !== null
+  }
+
+  /** Leaves the queue. */
+  connect(done: (result: SendResult) => void): void {
+    this.#done = done
+    this.#attempt()
+  }
+
+  /** Closes the connection if it has waited too long for a process. Returns whether it is closed. */
+  expire(): boolean {
+    if (this.#finished || performance.now() < this.#deadline) return this.#finished
+    this.#options.refused()
+    this.#client.destroy()
+    this.#finish()
+    return true
   }
 
   onStopSignal(): void {
@@ -239,7 +267,7 @@ export class RelayConnection {
   #unpark(chunk: Chunk): void {
     this.#isParked = false
     this.#carried = keptFrom(chunk, 0)
-    this.#deadline = performance.now() + this.#options.findMs
+    this.#deadline = performance.now() + queueMaxMs
     this.#client.pause().ref()
     this.#attempt()
   }
@@ -303,7 +331,7 @@ export class RelayConnection {
   }
 
   #attempt(): void {
-    if (this.#finished) return
+    if (this.#finished) return this.#report('refused')
     const target = this.#options.target(this.#client)
     const name = this.#options.name(this.#client)
     if (target !== null && name === null) return this.#finish()
@@ -382,6 +410,7 @@ export class RelayConnection {
   }
 
   #passToClient(chunk: Chunk): void {
+    if (this.#bytesDown === 0) this.#report('answered')
     this.#bytesDown += chunk.length
     this.#requestOpen = false
     this.#forward(this.#client, chunk)
@@ -441,13 +470,14 @@ export class RelayConnection {
   }
 
   #retry(): void {
-    if (performance.now() >= this.#deadline) {
-      this.#options.refused()
-      this.#client.destroy()
-      this.#finish()
-      return
-    }
-    setTimeout(() => this.#attempt(), retryMs)
+    if (!this.expire()) this.#options.enqueue(this)
+    this.#report('refused')
+  }
+
+  #report(result: SendResult): void {
+    const done = this.#done
+    this.#done = null
+    done?.(result)
   }
 
   #finish(): void {

@@ -1,6 +1,12 @@
 /** Ends the relayed connections of a process that is about to stop. */
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
-import { busyCloseMs, drainLeftMs, type DrainTimeouts, type EarlyStop } from './drain-timeouts.ts'
+import {
+  busyCloseMs,
+  drainLeftMs,
+  longRequestMs,
+  type DrainTimeouts,
+  type EarlyStop
+} from './drain-timeouts.ts'
 import type { RelayConnection, RelayTarget } from './relay-connection.ts'
 
 /** A connection is busy if it started this many requests during the drain. */
@@ -11,6 +17,21 @@ const busyGapMs = 50
 const gapSearchMs = 1_000
 /** An app that is silent for this long after its stop signal has sent no GOAWAY. */
 const goAwayWaitMs = 1_000
+
+const pollMs = 10
+
+/** Resolves once the open requests of a process have ended promptly, or else after `forMs`. */
+export async function awaitLongRequests({ links }: RelayTarget, forMs: number): Promise<void> {
+  const untilMs = performance.now() + forMs
+  const openRequests = () => [...links].filter((link) => link.hasOpenRequest)
+  for (let isLong = true; isLong && performance.now() < untilMs;) {
+    const startMs = performance.now()
+    const open = new Map(openRequests().map((link) => [link, link.requests]))
+    const isOpen = (link: RelayConnection): boolean => open.get(link) === link.requests
+    while (openRequests().some(isOpen) && performance.now() < untilMs) await sleep(pollMs)
+    isLong = performance.now() - startMs >= longRequestMs
+  }
+}
 
 /** What the passing of time allows in one round of a drain. */
 interface Round {

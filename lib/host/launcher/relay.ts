@@ -10,9 +10,7 @@ import { listenName, type ListenNames } from './listen-names.ts'
 import { defaultBacklog } from './listening-sockets.ts'
 import type { DrainTimeouts, EarlyStop } from './drain-timeouts.ts'
 import { RelayDrain } from './relay-drain.ts'
-
-/** How long a connection waits for the app, which may be starting. */
-const findMs = 30_000
+import { WaitQueue } from './wait-queue.ts'
 
 /**
  * The proxy `bytes`: a TCP relay from the public ports to the active process. A handover changes
@@ -22,6 +20,13 @@ export class Relay {
   readonly #servers = new Map<string, Server>()
   readonly #public = new Map<string, UpstreamAddress>()
   readonly #target: (client: Socket) => RelayTarget | null
+  readonly #queue = new WaitQueue<RelayConnection>({
+    isServed: (link) => link.hasTarget,
+    send: (link, done) => link.connect(done),
+    expire: (link) => link.expire(),
+    // In many protocols the app owes a new connection no answer.
+    answerMs: 100
+  })
   /** When the first client began to wait because no process serves. */
   #stalledSinceMs: number | null = null
   refused = 0
@@ -44,7 +49,7 @@ export class Relay {
       isListening: () => this.isOpen(key),
       target: this.#target,
       address: (target, name) => this.#upstreamFor(key, name, target),
-      findMs,
+      enqueue: (link) => this.#queue.add(link),
       refused: () => void this.refused++,
       stalled: () => void (this.#stalledSinceMs ??= performance.now())
     }
@@ -70,6 +75,7 @@ export class Relay {
   /** To be called when a process serves again. */
   endStall(): void {
     this.#stalledSinceMs = null
+    this.#queue.flush()
   }
 
   /** Ends the connections of a process, and returns the number of requests cut off. */

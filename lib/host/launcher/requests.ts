@@ -1,6 +1,7 @@
 /** Validates requests from the daemon, which the launcher does not trust. */
 import type { TrafficSplit } from '../../core/records/measurement.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
+import type { RequestWait } from './drain-timeouts.ts'
 import { stopSignals } from './types.ts'
 import type {
   ContainerOrder,
@@ -19,8 +20,6 @@ import { stopTargets } from '../../core/records/ota-json/stop-target.ts'
 
 export type Request = Readonly<Record<string, unknown>>
 
-const minWaitMs = 10_000
-const maxWaitMs = 60_000
 const spareMax = 64
 const instancesMax = 64
 
@@ -52,10 +51,9 @@ export function backlogOf(value: unknown): number | undefined {
   return isUsable ? Math.min(value, 65_535) : undefined
 }
 
-/** How long a request may be queued; capped, because clients give up eventually. */
-export function waitOf(value: unknown): number | undefined {
-  const isUsable = typeof value === 'number' && value >= 0
-  return isUsable ? Math.min(Math.max(value, minWaitMs), maxWaitMs) : undefined
+export function parseRequestWait(value: unknown): RequestWait {
+  const { forMs, stallMaxMs } = fieldsOf(value, 'wait')
+  return { forMs: parseCount(forMs) ?? 0, stallMaxMs: parseCount(stallMaxMs) ?? 0 }
 }
 
 export function signalOf(value: unknown): NodeJS.Signals {

@@ -1,9 +1,9 @@
 /** Transitions of the handover, from starting the new process to writing the pointer. */
 import { assert } from '../../base/assert.ts'
 import type { Pointer } from '../../records/current-pointer.ts'
-import type { SlotEvent } from '../events.ts'
+import type { Event, SlotEvent } from '../events.ts'
 import type { Reason } from '../failure-reasons.ts'
-import type { Op, SlotName } from '../state.ts'
+import type { CutoverState, Op, SlotName } from '../state.ts'
 import { failureReason } from './failure-reason.ts'
 import { isRestartOp, isSettingsHandover } from './operation.ts'
 import { nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
@@ -86,6 +86,27 @@ function beginServiceGap(step: StepBuilder): void {
   const maxPauseMs = step.state.op?.maxPauseMs ?? null
   step.route(null)
   step.set({ gap: { endMs: maxPauseMs === null ? null : step.nowMs + maxPauseMs } })
+}
+
+/**
+ * Whether a working version may finish its long requests before the pause that is beginning. A
+ * hotfix and the rollback of a bad release are urgent, and a cluster's permission to stop would age.
+ */
+export function mayAwaitRequests({ op, group }: CutoverState, isHotfix: boolean): boolean {
+  if (op === null || group !== null) return false
+  if (op.state === 'back') return op.reason === 'operator'
+  return op.state === 'cutover' && op.reason === null && (isRestartOp(op) || !isHotfix)
+}
+
+/** Everybody is served during the wait for long requests, so `maxPause` counts from its end. */
+export function onPause(
+  step: StepBuilder,
+  { hasBegun }: Extract<Event, { tag: 'pause' }>
+): boolean {
+  const { op, gap } = step.state
+  if (op?.state !== 'cutover' || op.maxPauseMs === null || gap === null) return false
+  step.set({ gap: { endMs: hasBegun ? step.nowMs + op.maxPauseMs : null } })
+  return true
 }
 
 /** Continues once the old process has stopped writing the state. */

@@ -96,6 +96,10 @@ export function isRollbackPlan(policy: Policy | undefined): boolean {
   return rules?.isImmediate === true && !rules.isHotfix
 }
 
+export function isHotfixPlan(policy: Policy | undefined): boolean {
+  return policy !== undefined && planRules(policy).isHotfix
+}
+
 function oldLauncherError(): OtaError {
   return new OtaError('HELD', oldLauncherWarning, { facts: { kind: 'old-launcher' } })
 }

@@ -3,6 +3,7 @@ import type { SlotName } from '../../../core/cutover/state.ts'
 import { clientAddressWarning } from '../../../core/records/ota-json/client-address.ts'
 import type { ServingMode, SlotView } from '../../launcher/types.ts'
 import { type LauncherClient, unlessRefused } from '../../launcher/launcher-client.ts'
+import { queueMaxMs } from '../../launcher/wait-queue.ts'
 import { readListeners, type TcpListener } from '../../system/proc.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { toLoopback } from './app-process.ts'
@@ -37,7 +38,8 @@ export class Listeners {
       return
     }
     for (const { name, address, proxyProtocol } of spec.listen) {
-      const request = { name, addr: address, how, waitMs: spec.maxPauseMs ?? 0 }
+      // Without `waitMs`, a launcher of 0.34.0 queues a request for only ten seconds.
+      const request = { name, addr: address, how, waitMs: queueMaxMs }
       const answer = await this.#client.request('listen', request)
       const bound = String(answer['addr'])
       this.#addresses.set(`${name}=${address}`, bound)

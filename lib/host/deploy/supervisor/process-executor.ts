@@ -9,11 +9,7 @@ import { namedPortVariable } from '../../../core/records/ota-json/commands.ts'
 import type { PartFault } from '../../../core/records/node-faults.ts'
 import type { Argv } from '../../../core/records/ota-json/types.ts'
 import { noNetworkErrno } from '../../launcher/app-network.ts'
-import {
-  LauncherRefusal,
-  type LauncherClient,
-  unlessRefused
-} from '../../launcher/launcher-client.ts'
+import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
 import type { LauncherEvent, LauncherView, SlotView, SpawnOrder } from '../../launcher/types.ts'
 import { applyAppMessage, emptyAppReport, type AppMessage } from '../../launcher/app-messages.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
@@ -51,6 +47,7 @@ import { OtherInstances } from './other-instances.ts'
 import { ParamsUpdater } from './params-updater.ts'
 import { MemoryMonitor } from './memory-monitor.ts'
 import { ResponsibilityProbe } from './responsibility-probe.ts'
+import { TrafficPause, type TrafficPauseDeps } from './traffic-pause.ts'
 import { TrafficWatch } from './traffic-watch.ts'
 import type { MainCrash } from '../health/process-health.ts'
 
@@ -58,7 +55,7 @@ export type ProcessCommand =
   | SlotCommand
   | Extract<Command, { tag: 'start' | 'route' | 'arm' | 'disarm' }>
 
-export interface ProcessExecutorDeps extends HomeContext {
+export interface ProcessExecutorDeps extends HomeContext, Pick<TrafficPauseDeps, 'isHotfix'> {
   readonly runners: RunnerSet
   readonly client: LauncherClient
   readonly failures?: FailureRecorder
@@ -92,6 +89,7 @@ export class ProcessExecutor {
   readonly #running: Record<SlotName, AppProcess | null> = { a: null, b: null }
   readonly #unmetLimits: Record<SlotName, readonly PartFault[]> = { a: [], b: [] }
   readonly listeners: Listeners
+  readonly pause: TrafficPause
   readonly otherInstances: OtherInstances
   /** Talks with apps of level 2. */
   readonly control: AppControl
@@ -100,6 +98,7 @@ export class ProcessExecutor {
     this.#deps = deps
     this.#failures = new AppFailures(deps)
     this.#traffic = new TrafficWatch(deps)
+    this.pause = new TrafficPause(deps)
     this.control = new AppControl(deps.clock, deps.client)
     this.listeners = new Listeners(deps.client, deps.log)
     this.otherInstances = new OtherInstances(deps)
@@ -123,7 +122,9 @@ export class ProcessExecutor {
       this.#setShutdown(spec, name)
       await this.#checkLimits(name)
     }
-    if (view.routed !== null) this.#watchTraffic(view.routed)
+    if (view.routed === null) return
+    this.pause.end(view.routed)
+    this.#watchTraffic(view.routed)
   }
 
   /** The operator's timeouts apply at once, even to a process that started before they were set. */
@@ -182,9 +183,9 @@ export class ProcessExecutor {
       }
       case 'route':
         // Later commands rely on no request being in flight.
-        // `onLost` reports a lost launcher; after a timeout the hand-over continues.
-        if (command.slot === null) await unlessRefused(client.request('route', { slot: null }))
+        if (command.slot === null) await this.pause.begin(this.#running)
         else {
+          this.pause.end(command.slot)
           client.notify('route', { slot: command.slot })
           this.#startFurtherProcesses(command.slot, command.isUnready)
           this.#watchTraffic(command.slot)

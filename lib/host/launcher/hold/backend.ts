@@ -7,8 +7,8 @@ import { TrustedProxies } from './forwarding.ts'
 
 /**
  * How a transfer ended. `unsent`: the app was unreachable and got no byte, so the request can be
- * retried. `stale`: the app closed a pooled connection, and the request can be repeated. `left`:
- * the client disconnected or its request was invalid.
+ * retried. `stale`: the app closed a pooled connection or is being stopped, and the request can be
+ * repeated. `left`: the client disconnected or its request was invalid.
  */
 export type Outcome = 'passed' | 'lost' | 'unsent' | 'stale' | 'left'
 
@@ -29,8 +29,12 @@ export interface Upstream {
 export interface Transfer extends Listed {
   /** An event stream or upgraded connection: it is not expected to end by itself. */
   readonly isLongLived: boolean
+  /** When it was passed to this process. */
+  readonly startedMs: number
   /** Ends it now, with the outcome `lost`. */
   cut(): void
+  /** Ends it with the outcome `stale`, if another process can answer it instead. */
+  repeatIfUnanswered(): void
 }
 
 /** Short, so that the app never closes an idle connection as it is reused. */
@@ -53,6 +57,8 @@ export class Backend {
   #closesIdleUntilMs = 0
   #budget = { sinceMs: 0, used: 0 }
   lost = 0
+  /** For how long its drain may keep new requests waiting, if that exceeds the drain's own limit. */
+  stallMaxMs = 0
 
   constructor(upstream: Upstream, meter: RequestMeter) {
     this.upstream = upstream
@@ -63,7 +69,15 @@ export class Backend {
 
   /** Whether a transfer is in progress that will end by itself. */
   get isBusy(): boolean {
-    return this.transfers.items.some((transfer) => !transfer.isLongLived)
+    return this.oldestRequestMs < Infinity
+  }
+
+  /** When the oldest of those transfers began. */
+  get oldestRequestMs(): number {
+    return this.transfers.items.reduce(
+      (ms, { isLongLived, startedMs }) => (isLongLived ? ms : Math.min(ms, startedMs)),
+      Infinity
+    )
   }
 
   /** An idle connection, or else a new one. */

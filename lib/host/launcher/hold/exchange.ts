@@ -1,6 +1,7 @@
 import { hasResponseBody, isLocalRequest, keepsConnection, type Head } from '../http/head.ts'
 import { MeasuredRequest } from '../measure/measured-request.ts'
 import { MeasuredStream } from '../measure/measured-stream.ts'
+import type { RequestMeter } from '../measure/request-meter.ts'
 import type { Chunk } from '../socket-io.ts'
 import { batchTimeMs, flushSoon } from '../write-batch.ts'
 import { AppConnection, type AppListener, type GoneCause } from './app-connection.ts'
@@ -13,8 +14,11 @@ import { bufferedBytesMax, type Request } from './request.ts'
 interface ExchangeOptions {
   readonly backend: Backend
   readonly port: number
+  readonly meter: RequestMeter
   /** When the request arrived. */
   readonly sinceMs: number
+  /** Called when the head of the response arrives. */
+  readonly onAnswer: ((result: 'answered') => void) | undefined
   /** Called exactly once. */
   readonly onEnd: (outcome: Outcome) => void
 }
@@ -33,6 +37,7 @@ const halfCloseMs = 50
 export class Exchange implements Transfer, ClientListener, AppListener {
   index = -1
   hasResponded = false
+  readonly startedMs = batchTimeMs()
   readonly #request: Request
   readonly #client: ClientConnection
   readonly #options: ExchangeOptions
@@ -93,6 +98,10 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     this.#fail(503, upgraded)
   }
 
+  repeatIfUnanswered(): void {
+    if (this.#status === 0) this.#repeat()
+  }
+
   flush(): void {
     if (this.#isEnded) return
     this.#writeRequest()
@@ -131,7 +140,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     if (status >= 200) return this.#onResponse(head)
     if (status === 101 && request.isUpgrade && head.isUpgrade) {
       this.#onAnswered(status, '')
-      this.#tunnel = new MeasuredStream(this.#options.backend.meter, performance.now())
+      this.#tunnel = new MeasuredStream(this.#options.meter, performance.now())
       this.#output.addText(interimHead(head))
       this.#client.startTunnel()
       this.onAppWritable()
@@ -263,7 +272,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   #onSent(isComplete: boolean): void {
     const { method, url } = this.#request.head
     const nowMs = batchTimeMs()
-    this.#measured ??= new MeasuredRequest(this.#options.backend.meter, method, url, nowMs)
+    this.#measured ??= new MeasuredRequest(this.#options.meter, method, url, nowMs)
     this.#measured.isLocal = this.#client.isLocal ??= isLocalRequest(this.#request.head)
     this.#measured.sent(nowMs, isComplete)
   }
@@ -271,6 +280,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   #onAnswered(status: number, contentType: string): void {
     this.#status = status
     this.#measured?.answered(status, contentType, batchTimeMs())
+    this.#options.onAnswer?.('answered')
   }
 
   #releaseApp(nowMs: number): void {

@@ -28,8 +28,8 @@ process.on('message', (message: unknown, socket: unknown) => {
     case 'hold':
       void hold(Number(fields['settleMs']), Number(fields['id']))
       break
-    case 'wait':
-      proxy.maxWaitMs = Number(fields['ms'])
+    case 'await':
+      void awaitLongRequests(fields)
       break
     case 'assets':
       proxy.assets = new Assets(String(fields['folder']))
@@ -65,6 +65,12 @@ async function drain({ key, drainMaxMs, stallMaxMs, id }: Record<string, unknown
   const lost = await proxy.drain(String(key), Number(drainMaxMs), Number(stallMaxMs ?? Infinity))
   reportCounts()
   process.send?.({ drained: id, lost })
+}
+
+async function awaitLongRequests(fields: Record<string, unknown>): Promise<void> {
+  const { forMs, stallMaxMs, id } = fields
+  await proxy.awaitLongRequests({ forMs: Number(forMs), stallMaxMs: Number(stallMaxMs) })
+  process.send?.({ drained: id, lost: 0 })
 }
 
 async function hold(settleMs: number, id: number): Promise<void> {

@@ -1,24 +1,22 @@
 import { createServer, type Server } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { constants } from 'node:fs'
-import { open, type FileHandle } from 'node:fs/promises'
-import { STATUS_CODES } from 'node:http'
-import { extname } from 'node:path'
+import { noop } from '../../../core/base/noop.ts'
 import type { RequestCounts } from '../../../core/records/measurement.ts'
-import { errnoOf } from '../../system/system-errors.ts'
-import { busyCloseMs, drainLeftMs } from '../drain-timeouts.ts'
+import { busyCloseMs, drainLeftMs, longRequestMs, type RequestWait } from '../drain-timeouts.ts'
 import { listenName, type ListenNames } from '../listen-names.ts'
 import { OutcomeBuffer, type OutcomeBatch } from '../measure/outcomes.ts'
+import { stallMs } from '../measure/pending-outcome.ts'
 import { RequestMeter, type StreamTotals } from '../measure/request-meter.ts'
 import { pickSide, type Split } from '../split.ts'
+import { queueMaxMs, WaitQueue, type SendResult } from '../wait-queue.ts'
 import { batchTimeMs } from '../write-batch.ts'
-import type { Assets, Asset } from './assets.ts'
+import type { Assets } from './assets.ts'
 import { Backend, type Outcome, type Upstream } from './backend.ts'
 import { ClientConnection } from './client-connection.ts'
 import { Exchange } from './exchange.ts'
 import type { Request } from './request.ts'
-import { clientIdleMs } from './headers.ts'
+import { sendAsset } from './send-asset.ts'
 
 /** Queue limits. A request beyond them is rejected and counts as lost. */
 export interface HoldBounds {
@@ -27,7 +25,12 @@ export interface HoldBounds {
   readonly ms: number
 }
 
-export const defaultHoldBounds: HoldBounds = { requests: 1_024, bytes: 16 * 1_048_576, ms: 10_000 }
+/** Enough for a minute at 500 requests a second. */
+export const defaultHoldBounds: HoldBounds = {
+  requests: 32_768,
+  bytes: 128 * 1_048_576,
+  ms: queueMaxMs
+}
 
 export interface HoldCounts {
   /** Requests answered by the app. */
@@ -54,14 +57,11 @@ interface Entry {
   readonly request: Request
   readonly client: ClientConnection
   readonly sinceMs: number
+  /** Set if it comes from the queue. */
+  readonly done?: (result: SendResult) => void
 }
 
-interface QueuedEntry extends Entry {
-  readonly bytes: number
-  timer: NodeJS.Timeout
-}
-
-const retryMs = 20
+const pollMs = 5
 /** Up to this much time spent waiting for a drain does not count against `HoldBounds.ms`. */
 const drainCreditMs = 30_000
 
@@ -73,27 +73,31 @@ export class HoldProxy {
   assets: Assets | null = null
   /** By process key, the ports on which another program might answer. */
   readonly blocked = new Map<string, readonly number[]>()
-  #bounds: HoldBounds
+  readonly #bounds: HoldBounds
   readonly #servers = new Map<string, Server>()
   readonly #backends = new Map<string, Backend>()
   readonly #meters = new Map<string, RequestMeter<OutcomeBuffer>>()
   #split: Split<Backend> | null = null
-  #queue: QueuedEntry[] = []
+  readonly #queue = new WaitQueue<Entry>({
+    isServed: () => this.#active !== null,
+    send: (entry, done) => this.#sendQueued(entry, done),
+    expire: (entry) => this.#expire(entry),
+    answerMs: 1_000
+  })
+  /** For the requests whose time or outcome would show the pause, and not the version. */
+  readonly #unmeasured = new RequestMeter({ count: noop })
   #queuedBytes = 0
   #active: Backend | null = null
   /** Those of the process that serves, or last served. */
   #names: ListenNames | undefined
   /** When a drain last kept requests waiting. */
   #lastStallMs = 0
+  /** Set during `awaitLongRequests`, and called at the end of each transfer. */
+  #seekPause: (() => void) | null = null
   #counts = { passed: 0, held: 0, lost: 0, turnedAway: 0 }
 
   constructor(bounds: HoldBounds = defaultHoldBounds) {
     this.#bounds = bounds
-  }
-
-  /** Sets how long a request may be queued. */
-  set maxWaitMs(ms: number) {
-    this.#bounds = { ...this.#bounds, ms }
   }
 
   get counts(): HoldCounts {
@@ -133,10 +137,32 @@ export class HoldProxy {
     this.#servers.delete(key)
   }
 
+  /**
+   * Serves everybody while a long request is open, and queues at the first moment without one. A
+   * request that turns out to be long only then makes the others flow again.
+   */
+  async awaitLongRequests({ forMs, stallMaxMs }: RequestWait): Promise<void> {
+    const backend = this.#active
+    if (backend === null) return
+    const startMs = performance.now()
+    const seek = (): void => {
+      this.#active = backend.oldestRequestMs < performance.now() - longRequestMs ? backend : null
+    }
+    this.#seekPause = seek
+    while (this.#seekPause === seek) {
+      seek()
+      if (!backend.isBusy || performance.now() - startMs >= forMs) {
+        this.#seekPause = null
+        // If every request has ended in time so far, those that are open now will probably do so too.
+        backend.stallMaxMs = backend.oldestRequestMs > startMs ? stallMaxMs : 0
+      } else await sleep(pollMs)
+    }
+  }
+
   /** Starts queueing. Resolves when requests in flight finish, or after `settleMs`. */
   async hold(settleMs: number): Promise<void> {
     const wasFlowing = this.#active !== null
-    this.#active = null
+    this.#active = this.#seekPause = null
     if (!wasFlowing) return
     const until = performance.now() + settleMs
     const isBusy = (): boolean => [...this.#backends.values()].some((backend) => backend.isBusy)
@@ -146,14 +172,10 @@ export class HoldProxy {
   /** Sends waiting and new requests to this process. Requests in flight stay where they are. */
   flow(upstream: Upstream): void {
     this.#active = this.#backendOf(upstream)
+    this.#active.stallMaxMs = 0
+    this.#seekPause = null
     this.#names = upstream.names
-    const queue = this.#queue
-    this.#queue = []
-    this.#queuedBytes = 0
-    for (const waiting of queue) {
-      clearTimeout(waiting.timer)
-      this.#send(waiting)
-    }
+    this.#queue.flush()
   }
 
   /** While requests flow, divides them between two processes. */
@@ -166,21 +188,26 @@ export class HoldProxy {
   }
 
   /** Waits for the transfers of a process to end, and returns how many of them were lost. */
-  async drain(key: string, drainMaxMs: number, stallMaxMs?: number): Promise<number> {
+  async drain(key: string, drainMaxMs: number, stallMaxMs = Infinity): Promise<number> {
     const backend = this.#backends.get(key)
     if (backend === undefined) return 0
     const lostBefore = backend.lost
     const startMs = performance.now()
+    const limits = { drainMaxMs, stallMaxMs: Math.max(stallMaxMs, backend.stallMaxMs) }
     while (backend.transfers.size > 0) {
       const nowMs = performance.now()
-      const oldest = this.#active === null ? this.#queue[0] : undefined
+      const oldest = this.#active === null ? this.#queue.oldest : undefined
       const stalledMs = oldest === undefined ? null : nowMs - oldest.sinceMs
       if (stalledMs !== null) this.#lastStallMs = nowMs
-      if (drainLeftMs({ drainMaxMs, stallMaxMs }, nowMs - startMs, stalledMs) <= 0) break
-      if ((stalledMs ?? 0) >= busyCloseMs) {
-        for (const transfer of backend.transfers.items) if (transfer.isLongLived) transfer.cut()
+      const isOver = drainLeftMs(limits, nowMs - startMs, stalledMs) <= 0
+      // At a shutdown the process is still the active one, and no other will answer.
+      const repeats = (isOver || (stalledMs ?? -1) >= stallMaxMs) && this.#active !== backend
+      for (const transfer of backend.transfers.items) {
+        if (transfer.isLongLived && (stalledMs ?? 0) >= busyCloseMs) transfer.cut()
+        else if (repeats) transfer.repeatIfUnanswered()
       }
-      await sleep(5)
+      if (isOver) break
+      await sleep(pollMs)
     }
     backend.disconnect()
     return backend.lost - lostBefore
@@ -205,187 +232,93 @@ export class HoldProxy {
     const port = backend?.upstream.ports[name]
     const asset = assets?.find(backend?.upstream.release ?? '', name, entry.request) ?? null
     if (asset !== null) {
+      entry.done?.('answered')
       void sendAsset(asset, entry.request, entry.client).then(
         (isSent) => isSent || this.#send(entry, null)
       )
     } else if (backend === null) this.#enqueue(entry)
     else if (port === undefined) this.#reject(entry)
-    else if (this.blocked.get(backend.upstream.key)?.includes(port) === true) this.#sendLater(entry)
+    else if (this.blocked.get(backend.upstream.key)?.includes(port) === true) this.#enqueue(entry)
     else {
       const onEnd = (outcome: Outcome): void => {
         backend.transfers.delete(transfer)
+        this.#seekPause?.()
         this.#ended(entry, backend, outcome)
       }
+      const isUsual = entry.done === undefined && !this.#queue.isCatchingUp
       const transfer = new Exchange(entry.request, entry.client, {
         backend,
         port,
+        meter: isUsual || this.#isMeasured(entry) ? backend.meter : this.#unmeasured,
         sinceMs: entry.sinceMs,
+        onAnswer: entry.done,
         onEnd
       })
       backend.transfers.add(transfer)
       transfer.start()
+      // It was slow before the pause too, so its answer would say nothing about the app's load.
+      if (entry.request.isRepeated) entry.done?.('answered')
     }
   }
 
+  /** Streams always count, because most of them are opened again during a pause. */
+  #isMeasured({ request, sinceMs }: Entry): boolean {
+    if (request.isUpgrade || request.fields.lines.includes('text/event-stream')) return true
+    return !this.#queue.isCatchingUp && performance.now() - sinceMs < stallMs
+  }
+
   #ended(entry: Entry, backend: Backend, outcome: Outcome): void {
+    if (outcome === 'unsent') return this.#enqueue(entry)
+    if (outcome === 'stale') return this.#send({ ...entry, sinceMs: performance.now() })
     if (outcome === 'passed') this.#counts.passed++
     else if (outcome === 'lost') {
       this.#counts.lost++
       backend.lost++
-    } else if (outcome === 'stale') this.#send(entry)
-    else if (outcome === 'unsent') this.#sendLater(entry)
+    }
+    entry.done?.('answered')
   }
 
-  #sendLater(entry: Entry): void {
-    const waiting = this.#enqueue(entry)
-    if (waiting !== null) setTimeout(() => this.#retry(waiting), retryMs)
-  }
-
-  #reject({ client }: Entry): void {
+  #reject({ client, done }: Entry): void {
     this.#counts.turnedAway++
     this.#counts.lost++
     client.reject(503, 'retry-after: 1\r\n')
+    done?.('refused')
   }
 
-  #enqueue(entry: Entry): QueuedEntry | null {
-    const bytes = entry.request.queuedSize
-    const isFull = this.#queue.length >= this.#bounds.requests
-    const leftMs = this.#waitLeftMs(entry)
-    if (isFull || this.#queuedBytes + bytes > this.#bounds.bytes || leftMs <= 0) {
-      this.#reject(entry)
-      return null
-    }
+  #enqueue(entry: Entry): void {
+    const bytes = this.#queuedBytes + entry.request.queuedSize
+    const isFull = this.#queue.size >= this.#bounds.requests || bytes > this.#bounds.bytes
+    if (isFull || this.#isOverdue(entry)) return this.#reject(entry)
     this.#counts.held++
-    this.#queuedBytes += bytes
-    const timer = setTimeout(() => this.#expire(waiting), leftMs)
-    const waiting: QueuedEntry = { ...entry, bytes, timer }
-    this.#queue.push(waiting)
-    return waiting
+    this.#queuedBytes = bytes
+    this.#queue.add(entry)
+    entry.done?.('refused')
   }
 
-  #waitLeftMs({ sinceMs }: Entry): number {
-    const creditMs = Math.min(Math.max(0, this.#lastStallMs - sinceMs), drainCreditMs)
-    return sinceMs + creditMs + this.#bounds.ms - performance.now()
+  #sendQueued(entry: Entry, done: (result: SendResult) => void): void {
+    this.#queuedBytes -= entry.request.queuedSize
+    if (!hasLeft(entry)) this.#send({ ...entry, done })
+    else {
+      entry.client.abort('close')
+      done('refused')
+    }
   }
 
-  #expire(waiting: QueuedEntry): void {
-    const leftMs = this.#waitLeftMs(waiting)
-    if (leftMs > 0) waiting.timer = setTimeout(() => this.#expire(waiting), leftMs)
-    else if (this.#dequeue(waiting)) this.#reject(waiting)
-  }
-
-  #retry(waiting: QueuedEntry): void {
-    if (this.#active === null || !this.#dequeue(waiting)) return
-    clearTimeout(waiting.timer)
-    this.#send(waiting)
-  }
-
-  #dequeue(waiting: QueuedEntry): boolean {
-    const index = this.#queue.indexOf(waiting)
-    if (index < 0) return false
-    this.#queue.splice(index, 1)
-    this.#queuedBytes -= waiting.bytes
+  #expire(entry: Entry): boolean {
+    if (hasLeft(entry)) entry.client.abort('close')
+    else if (this.#isOverdue(entry)) this.#reject(entry)
+    else return false
+    this.#queuedBytes -= entry.request.queuedSize
     return true
   }
-}
 
-const partBytes = 65_536
-const contentTypes = new Map<string, string>(
-  Object.entries({
-    'text/javascript; charset=utf-8': 'js mjs cjs',
-    'text/css; charset=utf-8': 'css',
-    'text/plain; charset=utf-8': 'txt',
-    'application/json': 'json map',
-    'application/manifest+json': 'webmanifest',
-    'application/wasm': 'wasm',
-    'application/pdf': 'pdf',
-    'image/svg+xml': 'svg',
-    'image/jpeg': 'jpg jpeg',
-    'image/x-icon': 'ico',
-    'image/*': 'png gif webp avif',
-    'font/*': 'woff woff2 ttf otf',
-    'video/*': 'mp4 webm',
-    'audio/mpeg': 'mp3',
-    'audio/*': 'ogg wav'
-  }).flatMap(([type, names]) =>
-    names.split(' ').map((name) => [`.${name}`, type.replace('*', name)] as const)
-  )
-)
-
-/** The bytes from `start` up to `end` are the body. */
-interface Answer {
-  readonly status: number
-  readonly lines: string
-  readonly start: number
-  readonly end: number
-}
-
-/** False if the file cannot be opened; nothing has been sent then. */
-async function sendAsset(
-  asset: Asset,
-  request: Request,
-  client: ClientConnection
-): Promise<boolean> {
-  let file: FileHandle | undefined
-  let hasResponded = false
-  try {
-    file = await open(asset.path, constants.O_RDONLY | constants.O_NOFOLLOW)
-    const { status, lines, start, end } = answerFor(asset, (await file.stat()).size, request)
-    const connection = request.keepAlive ? 'keep-alive' : 'close'
-    const head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines}Connection: ${connection}\r\n\r\n`
-    hasResponded = true
-    let isSent = await write(client, head)
-    for (let at = request.head.method === 'HEAD' ? end : start; isSent && at < end;) {
-      const part = Buffer.allocUnsafe(Math.min(partBytes, end - at))
-      const { bytesRead } = await file.read(part, 0, part.length, at)
-      isSent = bytesRead > 0 && (await write(client, part.subarray(0, bytesRead)))
-      at += bytesRead
-    }
-    if (isSent) client.finish(performance.now())
-    else client.abort('close')
-  } catch (error) {
-    if (errnoOf(error) === null) throw error
-    if (hasResponded) client.abort('close')
-  } finally {
-    await file?.close()
+  #isOverdue({ sinceMs }: Entry): boolean {
+    const creditMs = Math.min(Math.max(0, this.#lastStallMs - sinceMs), drainCreditMs)
+    return performance.now() >= sinceMs + creditMs + this.#bounds.ms
   }
-  return hasResponded
 }
 
-/** Caches must revalidate, because a name without a hash can get other content. */
-function answerFor({ url, hash }: Asset, size: number, { fields }: Request): Answer {
-  const header = (name: string): string | undefined =>
-    new RegExp(`^${name}:[ \\t]*(.*)`, 'im').exec(fields.lines)?.[1]?.trim()
-  const tag = `"${hash}"`
-  const common = `Date: ${new Date().toUTCString()}\r\nETag: ${tag}\r\nCache-Control: no-cache\r\n`
-  if (header('if-none-match')?.includes(tag) === true)
-    return { status: 304, lines: common, start: 0, end: 0 }
-  const range = (header('if-range') ?? tag) === tag ? parseRange(header('range') ?? '', size) : null
-  const [start, end] = range ?? [0, size]
-  const type = contentTypes.get(extname(url).toLowerCase()) ?? 'application/octet-stream'
-  const lines =
-    `${common}Content-Type: ${type}\r\nX-Content-Type-Options: nosniff\r\nAccept-Ranges: bytes\r\n` +
-    (range === null ? '' : `Content-Range: bytes ${start}-${end - 1}/${size}\r\n`) +
-    `Content-Length: ${end - start}\r\n`
-  return { status: range === null ? 200 : 206, lines, start, end }
-}
-
-/** One range that can be satisfied. A server may ignore any other (RFC 9110, 14.2). */
-function parseRange(text: string, size: number): readonly [start: number, end: number] | null {
-  const [, first = '', last = ''] = /^bytes=(\d*)-(\d*)$/.exec(text) ?? []
-  const start = first === '' ? Math.max(0, size - Number(last)) : Number(first)
-  const end = first === '' || last === '' ? size : Math.min(size, Number(last) + 1)
-  return start < end ? [start, end] : null
-}
-
-/** False if the client has left or has stopped reading. */
-async function write(client: ClientConnection, part: Buffer | string): Promise<boolean> {
-  if (client.isClosed) return false
-  return await new Promise((resolve) => {
-    const timer = setTimeout(() => resolve(false), clientIdleMs).unref()
-    client.socket.write(part, (error) => {
-      clearTimeout(timer)
-      resolve(!error)
-    })
-  })
+/** A client that only half-closes does so right after its request, or after the end of an upload. */
+function hasLeft({ client, request, sinceMs }: Entry): boolean {
+  return client.isClosed || (request.isRepeatable && (client.endedMs ?? 0) - sinceMs >= stallMs)
 }

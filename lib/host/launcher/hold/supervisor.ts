@@ -4,7 +4,7 @@ import { runningNode } from '../running-node.ts'
 import { removePidFile, writePidFile } from '../pid-files.ts'
 import { isSystemError } from '../../system/system-errors.ts'
 import type { RawSocket } from '../raw-socket.ts'
-import type { DrainLimits } from '../drain-timeouts.ts'
+import type { DrainLimits, RequestWait } from '../drain-timeouts.ts'
 import type { Split } from '../split.ts'
 import type { Upstream } from './backend.ts'
 import type { HoldCounts, TakenRequests } from './proxy.ts'
@@ -24,7 +24,6 @@ export class HoldSupervisor {
   #child: ChildProcess | null = null
   #flow: Upstream | null = null
   #split: Split<Upstream> | null = null
-  #waitMs: number | null = null
   #assetFolder: string | null = null
   #lastId = 0
   /** Totals of earlier proxy processes. */
@@ -63,12 +62,6 @@ export class HoldSupervisor {
     if (this.#sockets.delete(name)) await this.#request({ do: 'close', name })
   }
 
-  /** Sets how long a request may be queued. */
-  wait(ms: number): void {
-    this.#waitMs = ms
-    this.#child?.send({ do: 'wait', ms })
-  }
-
   /** Makes the proxy read the folder's index, now and after each restart. */
   loadAssets(folder: string): void {
     this.#assetFolder = folder
@@ -89,6 +82,11 @@ export class HoldSupervisor {
   split(split: Split<Upstream> | null): void {
     this.#split = split
     this.#child?.send({ do: 'split', split })
+  }
+
+  /** The proxy may be queueing afterwards, so `hold` or `flow` must follow. */
+  async awaitLongRequests(wait: RequestWait): Promise<void> {
+    await this.#request({ do: 'await', ...wait })
   }
 
   /** Starts queueing. Resolves when requests in flight finish, or after `settleMs`. */
@@ -141,7 +139,6 @@ export class HoldSupervisor {
     if (this.#assetFolder !== null) this.loadAssets(this.#assetFolder)
     for (const [key, ports] of this.#blocked) this.block(key, ports)
     for (const [name, socket] of this.#sockets) this.#sendSocket(name, socket)
-    if (this.#waitMs !== null) child.send({ do: 'wait', ms: this.#waitMs })
     if (this.#flow !== null) child.send({ do: 'flow', ...this.#flow })
     if (this.#split !== null) child.send({ do: 'split', split: this.#split })
   }

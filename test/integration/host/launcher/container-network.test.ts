@@ -34,7 +34,7 @@ const serving = (answer: string): string =>
 
 async function open(t: TestContext, how: 'relay' | 'hold' = 'relay'): Promise<LauncherRig> {
   const rig = await openRig(t)
-  await rig.client.request('listen', { name: 'http', addr: '127.0.0.1:0', how, waitMs: 0 })
+  await rig.client.request('listen', { name: 'http', addr: '127.0.0.1:0', how })
   return rig
 }
 

@@ -9,7 +9,6 @@ import {
   defaultHoldBounds,
   type HoldBounds
 } from '../../../../lib/host/launcher/hold/proxy.ts'
-import { waitOf } from '../../../../lib/host/launcher/requests.ts'
 import { startLoad } from '../../../support/host/http-load.ts'
 import { openRig } from '../../../support/host/launcher-rig.ts'
 import { listen, stopClock } from '../../../support/host/proxies.ts'
@@ -102,20 +101,6 @@ test('requests over the count, size or time limit get 503 and are counted', asyn
   const big = await send(port, { method: 'POST', body: 'x'.repeat(20_000) })
   t.is(big.status, 503, 'bytes')
   t.alike(holdProxy.counts, { passed: 0, held: 2, lost: 4, turnedAway: 4 })
-})
-
-test('the hold timeout is configurable', async (t) => {
-  const next = await startApp(t, (_, response) => response.end('next'))
-  const { proxy: holdProxy, port } = await startProxy(t, { requests: 9, bytes: 10_000, ms: 1 })
-  t.is((await send(port)).status, 503)
-  // The first request counts as held only if it reached the queue within its millisecond.
-  const { held } = holdProxy.counts
-  holdProxy.maxWaitMs = 600_000
-  const waits = send(port)
-  await until(() => holdProxy.counts.held > held)
-  holdProxy.flow({ key: 'a', ports: { http: next } })
-  t.is((await waits).body, 'next')
-  t.alike([0, 30_000, 1e9, 'x'].map(waitOf), [10_000, 30_000, 60_000, undefined])
 })
 
 test('a request sent to a process that dies is not retried', async (t) => {
