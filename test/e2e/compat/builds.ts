@@ -93,12 +93,20 @@ const release9132329: Release = {
   fixtures: '9132329/'
 }
 
-/** 0.33.0, the oldest version that must fully work with this one. */
-export const lastRelease: Release = {
+/** 0.33.0, the last version whose homes have format 0. */
+export const release4eca9b6: Release = {
   ...releaseB684761,
   name: '4eca9b6',
   commit: '4eca9b64b540d8fca1864da31c63fd08848cc8fa',
   fixtures: '4eca9b6/'
+}
+
+/** 0.34.0, the oldest version that must fully work with this one. */
+export const lastRelease: Release = {
+  ...releaseB684761,
+  name: 'ef4a6d9',
+  commit: 'ef4a6d95a50173e1df0b15e5d70bca8f1d3450a9',
+  fixtures: 'ef4a6d9/'
 }
 
 export const releases: readonly Release[] = [
@@ -112,6 +120,7 @@ export const releases: readonly Release[] = [
   releaseBe7a161,
   release4ee948f,
   release9132329,
+  release4eca9b6,
   lastRelease
 ]
 
@@ -158,7 +167,7 @@ export async function load<T>({ root }: Pick<Build, 'root'>, path: string): Prom
   return (await import(join(root, 'dist', 'lib', `${modulePath(root, path)}.js`))) as T
 }
 
-/** Compiles the release from git history on first use. It runs on the last release's dependencies. */
+/** Compiles the release from git history on first use. It runs on the dependencies of its time. */
 export async function released(release: Release): Promise<Build> {
   const root = join(repository, 'build', `released-${release.name}`)
   if (!existsSync(root)) compile(release, root)
@@ -181,7 +190,9 @@ function compile(release: Release, root: string): void {
   try {
     execFileSync('tar', ['-x'], { cwd, input: sources(release) })
     const install = join(repository, 'scripts', 'install-released-dependencies.sh')
-    symlinkSync(execFileSync(install, { encoding: 'utf8' }).trim(), join(cwd, 'node_modules'))
+    const pins = (release === lastRelease ? release : release4eca9b6).name
+    const modules = execFileSync(install, [pins], { encoding: 'utf8' }).trim()
+    symlinkSync(modules, join(cwd, 'node_modules'))
     const off = ['declaration', 'declarationMap', 'sourceMap'].flatMap((f) => [`--${f}`, 'false'])
     const tsc = join(repository, 'node_modules', '.bin', 'tsc')
     for (const project of ['.', 'lib/dashboard/page', 'lib/publisher/dashboard/page']) {

@@ -12,9 +12,9 @@ import { canaryFormat } from '../../../lib/core/rollout/analysis/format.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import {
   featureReleases,
-  lastRelease,
   load,
   release2bd17c2,
+  release4eca9b6,
   released,
   releaseB684761,
   releases
@@ -136,7 +136,7 @@ const outputs = (format: typeof canaryFormat, text: string) =>
 async function assertReadsAlike(t: TestContext, before: Files, after: Files): Promise<void> {
   const [old, migrated] = [before['daemon/analysis'], after['daemon/analysis']]
   if (old === undefined || migrated === undefined) return
-  const build = await released(lastRelease)
+  const build = await released(release4eca9b6)
   const theirs = await load<{ canaryFormat: typeof canaryFormat }>(build, 'rollout/analysis/format')
   const expected = outputs(theirs.canaryFormat, old)
   t.alike(outputs(theirs.canaryFormat, migrated), expected)
@@ -149,7 +149,7 @@ function failuresFile(message: string, daemon?: string): Files {
 }
 
 test('a home is migrated once, and again after an earlier version has run in it', async (t) => {
-  const node = new StoredNode(t, scenarioArchive(lastRelease))
+  const node = new StoredNode(t, scenarioArchive(release4eca9b6))
   await node.migrate()
   for (const [daemon, isMigrated] of [
     ['0.34.0', false],
@@ -179,7 +179,7 @@ test('damaged files stay as they are, and do not stop the migration', async (t) 
 })
 
 test('only a home that used the HTTP proxy before 0.5.0 lists every proxy, once', async (t) => {
-  const [old, plain, later] = [releaseB684761, releaseB684761, lastRelease].map(
+  const [old, plain, later] = [releaseB684761, releaseB684761, release4eca9b6].map(
     (release) => new StoredNode(t, scenarioArchive(release))
   ) as [StoredNode, StoredNode, StoredNode]
   for (const node of [old, later]) node.useHold()

@@ -1,4 +1,4 @@
-/** A running node of 0.33.0 and one of this build, as the commands of both publishers show them. */
+/** A running node of 0.34.0 and one of this build, as the commands of both publishers show them. */
 import test from 'brittle'
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import type { FleetSnapshot } from '../../../lib/publisher/fleet/types.ts'

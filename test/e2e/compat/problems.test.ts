@@ -1,4 +1,4 @@
-/** A publisher of 0.33.0 and of this build each show the same for the nodes of both. */
+/** A publisher of 0.34.0 and of this build each show the same for the nodes of both. */
 import test from 'brittle'
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import { listProblems } from '../../../lib/core/problems/list-problems.ts'
@@ -89,7 +89,7 @@ test('each publisher shows the same for old and new nodes', options, async (t) =
         node.encodeStatusReport(reportIn(situation, { node, hasOwnArguments }))
       )
       const label = `${name}${hasOwnArguments ? ', with own arguments' : ''}`
-      t.alike(shown(old, fromNew!), shown(old, fromOld!), `0.33.0 on ${label}`)
+      t.alike(shown(old, fromNew!), shown(old, fromOld!), `0.34.0 on ${label}`)
       t.alike(shown(current, fromOld!), shown(current, fromNew!), `this build on ${label}`)
     }
 })

@@ -1,4 +1,4 @@
-// An app with the library of 0.33.0 and one with this version share a connection.
+// An app with the library of 0.34.0 and one with this version share a connection.
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'

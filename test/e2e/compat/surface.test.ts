@@ -24,39 +24,21 @@ test(`log events, JSON tags and metrics of ${name} keep their names and fields`,
   assertContract(t, `${fixtures}emitted.json`, emittedNames(current))
 })
 
-/** The rows that one procedure has replaced, by the row that now serves their symptom too. */
-const mergedRows: Readonly<Record<string, readonly string[]>> = {
-  'second-attempt': [
-    'second-start',
-    'second-start-after-outage',
-    'machine-up-once',
-    'standstill-ended'
-  ],
-  'regression-returned': ['machine-down-only-with-release', 'standstill-returned'],
-  'migration-or-outage': ['old-may-be-migrated'],
-  'never-attributed': ['both-keep-failing'],
-  'attempt-after-outage': ['start-after-outage'],
-  'old-version-under-test': ['standstill-under-test'],
-  'variables-refused': ['variables-regressed', 'variables-stopped-jobs'],
-  'variables-failed': ['variables-of-first-install']
-}
-
 function actionsByRow(page: string): ReadonlyMap<string, string> {
   const rows = page.matchAll(/^\| ([a-z][a-z-]*) \| [^|]+ \| ([a-z-]+) \|/gm)
   return new Map([...rows].map(([, row = '', action = '']) => [row, action]))
 }
 
 // `why --json` and log events print these names.
-test(`the rows of the table of blame of ${name} keep their names, unless merged`, (t) => {
+test(`the rows of the table of blame of ${name} keep their names`, (t) => {
   const page = 'spec/blame.md'
   const before = actionsByRow(String(execFileSync('git', ['show', `${commit}:${page}`])))
   const now = actionsByRow(readFileSync(page, 'utf8'))
+  t.ok(before.size > 0)
   t.alike(
-    new Set([...before.keys()].filter((row) => !now.has(row))),
-    new Set(Object.values(mergedRows).flat())
+    [...before.keys()].filter((row) => !now.has(row)),
+    []
   )
-  for (const [row, replaced] of Object.entries(mergedRows))
-    for (const old of replaced) t.is(now.get(row), before.get(old), `${row} acts as ${old} did`)
 })
 
 function contractOf(value: object, subject = 'event'): Contract {

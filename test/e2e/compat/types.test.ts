@@ -51,7 +51,7 @@ const programs: Readonly<Record<string, string>> = {
       Upswell.subscribe({ ...options, bootstrap: [{ host: 'dht.test' }] })`
 }
 
-test('programs that were written for 0.33.0 compile', async (t) => {
+test('programs that were written for 0.34.0 compile', async (t) => {
   const folder = await t.tmp()
   install(folder)
   const blocks = Object.entries(programs).map(([name, body]) => `namespace ${name} {${body}\n}`)
