@@ -1,7 +1,6 @@
 /** A node that keeps its app running, because a stop would leave too few members of its group available. */
 import { SECOND } from '../base/units.ts'
 import { describeStopWait, isBusy } from '../cutover/guard/wait-text.ts'
-import { groupSince } from '../records/frames/group.ts'
 import { roughly } from './fault-text.ts'
 import { onNode, type Subject } from './remedies.ts'
 import { remedy, type Remedy } from './remedy.ts'
@@ -50,7 +49,7 @@ function remediesFor(
   { key, state }: { key: string; state: string }
 ): readonly Remedy[] {
   if (state === 'outdated') {
-    const purpose = `install Upswell ${groupSince} or newer on ${key}; to check, on that server`
+    const purpose = `run the current ota-node on ${key}; to check, on that server`
     return [remedy(purpose, { kind: 'node-version' })]
   }
   const repair =

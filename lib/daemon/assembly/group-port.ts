@@ -1,6 +1,4 @@
 /** Connects the stop guard to the network and the installed releases. */
-import { isAtLeast } from '../../core/base/parse.ts'
-import { groupSince } from '../../core/records/frames/group.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { RunnerStatus } from '../../host/deploy/runners/registry.ts'
 import { readOtaJson } from '../../host/deploy/spec/runspec.ts'
@@ -33,10 +31,6 @@ export function createGroupPort(
     },
     passingForMs: () => deployer.passingForMs,
     onBlocked: (reason) => deployer.settings.refuseRestart(reason),
-    isOutdated(key) {
-      const report = gossip.status.table.reportOf(key)
-      if (report === null) return false
-      return report.kind === 'library' || !isAtLeast(report.version ?? '0', groupSince)
-    }
+    isOutdated: (key) => gossip.status.table.reportOf(key)?.kind === 'library'
   }
 }

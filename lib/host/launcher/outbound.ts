@@ -1,7 +1,6 @@
 /** Looks after a container's outbound connections for as long as its network lasts. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { readChildren } from '../system/proc.ts'
-import { undoForwarding } from './forwarding.ts'
 import { GatewayFirewall, readHostFirewall } from './gateway-firewall.ts'
 
 export interface WatchedNetwork {
@@ -25,7 +24,6 @@ export async function watchOutbound(network: WatchedNetwork): Promise<void> {
     const firewall = gateway && (await readHostFirewall())
     if (firewall === null || !isOpen()) return
     await gateway?.update(firewall)
-    await undoForwarding(firewall)
   }
   let sockets: ReadonlySet<string> = new Set()
   const updateSockets = async (): Promise<void> => {

@@ -1,5 +1,5 @@
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
-import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { inBackground, Resource } from '../../core/base/resource.ts'
 import { FirstInstallCheck } from '../../net/replica/first-install.ts'
@@ -34,7 +34,6 @@ import {
 import { parseStoredParams, type ReleaseParams } from './release-params.ts'
 import { openComponents, type Components, type SubscriptionIo } from './components.ts'
 import type { Seeding } from './release-folders.ts'
-import { isBare } from '../../host/system/packaged-host.ts'
 import { SubscriptionStatus, type RecordedMetrics } from './fleet-report.ts'
 import { findObstacle, isWithdrawn, type Decided } from './lost-turn.ts'
 import { lacksReporters, noReportersText } from './missing-reporters.ts'
@@ -236,7 +235,7 @@ export class SubscriptionNode extends Resource {
     folder: string,
     options: Omit<TreeRequest, 'release' | 'artifact' | 'folder'>
   ): Promise<void> {
-    const { authority, store, memory, gossip, folders } = this.components
+    const { authority, memory, gossip, folders } = this.components
     const { trustState } = authority
     const halted = this.#latest?.decision.halted ?? []
     const known = requirePermitted(name, trustState, this.#admitted(), halted)
@@ -267,9 +266,6 @@ export class SubscriptionNode extends Resource {
     this.#decisionEvents.unusedTurns.delete(name)
     await folders.add(name, folder)
     this.#events.emit({ tag: 'fetched', release, folder })
-    if (this.#driver?.seeds === false || isBare()) return
-    // Seeders and peers before 0.33.0 need the signed core, for which Bare has no encoder.
-    store.rebuild(artifact, folder).catch((error: unknown) => this.#seedingFailed(name, error))
   }
 
   /** Decides again. Throws `HALTED` or `HELD` if the release may no longer be installed. */
@@ -284,12 +280,6 @@ export class SubscriptionNode extends Resource {
     throw new OtaError('HELD', `release ${name} must not be started now: ${obstacle}`, {
       hint: 'wait for its next turn event'
     })
-  }
-
-  #seedingFailed(release: string, error: unknown): void {
-    const text = errorMessage(error)
-    if (!this.closing) this.#io.log('subscribe.not-seeding', { release, text })
-    if (!isOtaError(error)) inBackground(error)
   }
 
   #writeFailed(error: unknown): void {

@@ -13,7 +13,7 @@ import type { KeyInfo } from '../keys/key-codec.ts'
 import { listKeys, requireKeys, type SigningKey } from '../keys/key-store.ts'
 import { draftName, type Draft } from './request.ts'
 import { eligibleSigners } from './tally.ts'
-import { isPrivate, privacySince } from '../../core/records/authority/privacy.ts'
+import { isPrivate } from '../../core/records/authority/privacy.ts'
 import { roleMembers } from '../../core/trust/state/quorum.ts'
 
 /**
@@ -72,7 +72,7 @@ export async function signDraft(
   const { body } = draft
   if (body.tag === 'release' && trust !== null && isPrivate(trust) && !isPrivate(body.release)) {
     throw new OtaError('STALE_KEYS', 'the network is private, but the release is not encrypted', {
-      hint: `its author must propose it again with Upswell ${privacySince} or newer`
+      hint: 'its author must upgrade Upswell, and propose it again'
     })
   }
   const proof = proofFor(draft, key, trust)

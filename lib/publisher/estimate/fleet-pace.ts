@@ -48,9 +48,8 @@ export function fleetPace(nodes: readonly PacedNode[], { mayRise = false } = {})
   }
 }
 
-/** Nodes before 0.32.0 show only by their wait that a reading sets the pace. */
 export function rolloutPace(nodes: readonly PacedNode[], policy: Policy): FleetPace {
-  const canTell = nodes.some(({ pace }) => pace?.timing ?? pace?.awaits?.kind === 'metrics')
+  const canTell = nodes.some(({ pace }) => pace?.timing)
   return fleetPace(nodes, { mayRise: canTell && workChecksOf(policy) === 'active' })
 }
 

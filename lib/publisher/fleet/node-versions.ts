@@ -1,14 +1,13 @@
 /** Tells whether any node is too old for a release. */
-import type { RequiredVersion } from '../../core/artifact/required-version.ts'
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import { showHidden } from '../../core/base/user-text.ts'
 import { needsUpswell, oldestSupported, VERSION } from '../../core/base/package-version.ts'
 import { isAtLeast } from '../../core/base/parse.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { DAY, SECOND } from '../../core/base/units.ts'
-import { privacySince } from '../../core/records/authority/privacy.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { PeerSession } from '../network/peer-session.ts'
+import type { RequiredVersion } from '../pack/older-nodes.ts'
 import type { Operation } from '../context.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
 import { isNewEnough } from '../members/reported-version.ts'
@@ -56,8 +55,8 @@ async function findOlderNodes(
   version: string
 ): Promise<readonly string[] | null> {
   const { trustState } = authority
-  if (version === '' || (isPrivateNetwork(trustState) && isAtLeast(privacySince, version)))
-    return []
+  // The review names the nodes that are no longer supported, so no command waits for their versions.
+  if (version === '' || isAtLeast(oldestSupported, version)) return null
   const poller = new NodePoller(clock, authority, peer)
   // The owner of a new private network installs its nodes, and has no reason to take an old version.
   const isImplied = isPrivateNetwork(trustState) && !isAtLeast(version, VERSION)
@@ -84,8 +83,6 @@ export async function warnOfOlderNodes(
   channel: string,
   { feature, version }: RequiredVersion
 ): Promise<void> {
-  // The review names the nodes that are no longer supported.
-  if (isAtLeast(oldestSupported, version)) return
   const older = await findOlderNodes(operation, session, channel, version)
   if (older?.length === 0) return
   const suspects =

@@ -16,13 +16,11 @@ export function undecidedMembers(
 }
 
 function isDeciding(node: NodeRow, release: string, isRollback: boolean): boolean {
-  const { state, target, reason, kind, rollout, faults = {} } = node
+  const { state, target, reason, rollout, faults = {} } = node
   if (state === 'offline' || state === 'unknown') return false
   const isTarget = target === release
   // After a failed rollback, the node has yet to learn whether any version works.
   if (state === 'failed' && isTarget && reason?.code !== 'TAKE_BACK_FAILED') return false
-  // A library before 0.32.0 has no operator, and reports a hold while it measures the old version.
-  if (kind === 'library' && state === 'held' && reason?.code === 'hold' && isTarget) return true
   // Its operator has ruled out a further attempt, so it would never decide.
   if (state === 'held' && node.release !== release) return false
   if (faults.unexplained?.release === release) return true

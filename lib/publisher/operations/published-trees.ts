@@ -3,7 +3,6 @@ import type { Manifest } from '../../core/artifact/manifest.ts'
 import type { PackLayout } from '../../core/artifact/pack.ts'
 import { hasSolidStream } from '../../core/artifact/patch/pack-patches.ts'
 import { contentHashes, deltaSources } from '../../core/artifact/patch/tree-delta.ts'
-import { requiredVersion } from '../../core/artifact/required-version.ts'
 import { equal } from '../../core/base/bytes.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { batchDisk } from '../../host/system/batch-disk.ts'
@@ -23,7 +22,7 @@ import { releaseCores } from '../../core/records/authority/privacy.ts'
 import { syncUntil, type PeerSession } from '../network/peer-session.ts'
 import { finishPack } from './pack.ts'
 import type { ReleaseContent } from './propose.ts'
-import { newestField } from '../pack/older-nodes.ts'
+import { leastVersion } from '../pack/older-nodes.ts'
 import { cachedManifest, cachedOtaJson } from '../pack/pack.ts'
 import {
   cacheBlocks,
@@ -132,9 +131,7 @@ async function readPublishedTree(
   const tree = (await store.cipherOf(artifact.tree))?.plain ?? artifact.tree
   return await withStoredFiles(stored, async (files) => {
     const { otaJson, ignored, isPlain } = await extractMetadata(operation, stored, files)
-    const { manifest, bytes } = files.head
-    const required =
-      newestField(otaJson) ?? requiredVersion({ manifest, head: { byteLength: bytes } })
+    const { manifest } = files.head
     if (ignored.length > 0) {
       operation.out.warn(
         `this version of Upswell cannot review ${listFirst(ignored.map(escapeText), 4)} in the ota.json of ${releaseName(release)}; the file is published unchanged`
@@ -142,7 +139,7 @@ async function readPublishedTree(
     }
     // Only the published release tells which nodes can run the keys that this version does not know.
     const named = ignored.length > 0 ? release.body.policy.targeting.requires.daemon : ''
-    const daemon = named || required?.version
+    const daemon = named || leastVersion(otaJson)
     const plain = { ...artifact, tree, patch: hasPatches ? patch : null }
     const pack = { file: { artifact: plain, folder, ...(daemon && { daemon }) }, otaJson, manifest }
     await check?.(pack, files.view(publisher.disk, folder))

@@ -10,7 +10,6 @@ import {
 } from '../../core/artifact/manifest.ts'
 import type { Pack } from '../../core/artifact/pack.ts'
 import { plainOtaJson } from '../../core/artifact/plain-ota-json.ts'
-import { requiredVersion, type RequiredVersion } from '../../core/artifact/required-version.ts'
 import { imageMetadataFile } from '../../core/records/image/metadata.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
 import { metricCommands } from '../../core/records/ota-json/metrics-section.ts'
@@ -22,7 +21,7 @@ import { fromZ32, toZ32, toShortZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import type { CheckedImage } from './check-image-tree.ts'
 import { isImageTree } from './image-tree-paths.ts'
-import { newestField } from './older-nodes.ts'
+import { leastVersion, newestField, type RequiredVersion } from './older-nodes.ts'
 import type { PackOperation } from './pack-work.ts'
 import { executableHint, mismatchNote } from './portability.ts'
 import { decodePublishedOtaJson } from './published-ota-json.ts'
@@ -43,7 +42,7 @@ export interface Packed {
   readonly file: PackFile
   readonly otaJson: OtaJson
   readonly pack: Pack
-  /** Why `file.daemon` is set. */
+  /** Why a supported version cannot install the tree. */
   readonly required: RequiredVersion | null
   readonly image: CheckedImage | null
 }
@@ -92,9 +91,9 @@ export async function packFolder(
   // Catch invalid parameters before they reach nodes.
   if (otaJson.params.size > 0) decodeParams(await readParams(publisher, folder), otaJson.params)
   const artifact = artifactOf(pack, platform)
-  const required = newestField(otaJson) ?? requiredVersion(pack)
-  const file = { artifact, folder, ...(required !== null && { daemon: required.version }) }
-  return { file, otaJson, pack, required, image }
+  const daemon = leastVersion(otaJson)
+  const file = { artifact, folder, ...(daemon && { daemon }) }
+  return { file, otaJson, pack, required: newestField(otaJson), image }
 }
 
 /** Null unless the tree is that of an image. Throws `BAD_TREE`. */

@@ -175,10 +175,7 @@ export function selectRollback(
   })
 }
 
-/**
- * The rollout that a hotfix names as superseded, or null if all are over. Nodes before 0.22.0 end
- * only that one, and then skip the releases that were queued behind it.
- */
+/** The rollout that a hotfix names as superseded, or null if all are over. */
 export function selectUnfinished(fleet: FleetKnowledge, channel: string): KnownRelease | null {
   const { isLive } = fleetHistory(fleet, false)
   const all = channelReleases(fleet.trustState, channel)

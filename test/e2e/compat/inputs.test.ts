@@ -1,11 +1,8 @@
-// What is normalised while packing passes the checks of b684761; the rest requires a newer node.
-import { symlinkSync } from 'node:fs'
-import { join } from 'node:path'
+// What is normalised while packing passes the checks of b684761.
 import test from 'brittle'
 import { viewInput } from '../../../lib/core/artifact/input-view.ts'
 import { encodeManifest, type decodeManifest } from '../../../lib/core/artifact/manifest.ts'
 import { packTree } from '../../../lib/core/artifact/pack.ts'
-import { requiredVersion } from '../../../lib/core/artifact/required-version.ts'
 import { isLowerVersion } from '../../../lib/core/base/version-order.ts'
 import { parseEnvFile } from '../../../lib/host/config/env-file.ts'
 import type { decodeOtaJson } from '../../../lib/core/records/ota-json/decode.ts'
@@ -37,12 +34,6 @@ test('b684761 accepts a tree unless it requires 0.4.0', { timeout: 300_000 }, as
   t.is(old.decodeOtaJson((await view.read(`${folder}/ota.json`))!).name, 'a')
   const plain = await packTree(view, folder)
   t.is(old.decodeManifest(encodeManifest(plain.manifest)).entries.length, 4)
-  t.is(requiredVersion(plain), null)
-
-  symlinkSync('..', join(folder, 'modules/root'))
-  const rooted = await packTree(view, folder)
-  await t.exception(() => old.decodeManifest(encodeManifest(rooted.manifest)), /modules\/root/)
-  t.is(requiredVersion(rooted)?.version, '0.4.0')
 })
 
 function read(parse: typeof parseEnvFile, text: string): string {

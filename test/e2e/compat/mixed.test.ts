@@ -61,7 +61,7 @@ test(
     writeFileSync(w.path('site-files/ota.json'), JSON.stringify({ ...manifest, requires }))
     await w.until('the review names the node', async () => {
       const lines = await w.publish(current, `release @site-files --dry-run ${peers}`)
-      return JSON.stringify(lines).includes('older than 0.33.0 on 1 node: legacy')
+      return JSON.stringify(lines).includes('older than 0.34.0 on 1 node: legacy')
     })
     await w.publish(current, 'release @site-files --plan fast --alone +key')
     await w.publish(current, 'export -o @2.bundle')

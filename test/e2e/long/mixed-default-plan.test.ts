@@ -10,13 +10,13 @@ const analysisStepMs = 15_000
 const idleStepMs = 45_000
 
 test(
-  'nodes of every release and a new one complete a rollout with the default plan and no seeder',
+  'nodes of the last two releases and a new one complete a rollout with the default plan and no seeder',
   { timeout: 540_000 },
   async (t) => {
     const w = new Workspace()
     t.teardown(() => w.close())
     const builds = new Map([['new', current]])
-    for (const release of releases) builds.set(release.name, await released(release))
+    for (const release of releases.slice(-2)) builds.set(release.name, await released(release))
     const homes = [...builds.keys()]
     await w.init(current, homes.length)
     const publish = async (n: number): Promise<void> => {

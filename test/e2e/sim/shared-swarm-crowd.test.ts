@@ -67,22 +67,3 @@ test('programs that subscribe again and again keep to the share', timeout, async
   t.is(cutOff, 0, 'each finds a peer, although its old connections no longer gossip')
   t.ok(crowd.mostTaken <= quarter, `Upswell took at most ${crowd.mostTaken} connections`)
 })
-
-for (const size of [10, 30, 100, 1_000]) {
-  test(
-    `the canaries among ${size} installations find a seeder before 0.33.0`,
-    timeout,
-    async (t) => {
-      for (let seed = firstSeed; seed < firstSeed + (size < 1_000 ? 5 : 1); seed++) {
-        const crowd = new Crowd(seed)
-        const { clock, random } = crowd.network
-        crowd.startSeeder({ isBefore033: true })
-        for (let i = 0; i < size; i++) clock.after(random.next() * 5 * MINUTE, () => crowd.add())
-        await crowd.network.run(6 * MINUTE)
-        const due = crowd.installations.filter((_, index) => index % 20 === 9)
-        t.is(await crowd.download(due, 20 * MINUTE), 0, `seed ${seed}`)
-        t.ok(crowd.mostTaken <= quarter, `Upswell took at most ${crowd.mostTaken} connections`)
-      }
-    }
-  )
-}

@@ -6,11 +6,7 @@ import { noop } from '../../../lib/core/base/noop.ts'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { guestTurnMs } from '../../../lib/net/gossip/admission/inbound-limits.ts'
 import { SharedSwarm } from '../../../lib/net/gossip/discovery/shared-swarm.ts'
-import {
-  discoveryTopic,
-  sharedSwarmsTopic,
-  sourceTopic
-} from '../../../lib/net/gossip/discovery/topic-shards.ts'
+import { discoveryTopic, sourceTopic } from '../../../lib/net/gossip/discovery/topic-shards.ts'
 import { ModelNetwork, ModelSwarm } from './model-swarm.ts'
 
 const networkId = alloc(32).fill(1)
@@ -37,13 +33,13 @@ export class Crowd {
   }
 
   /** Like a real one, it dials twelve peers, and closes the inbound connections beyond its limit. */
-  startSeeder({ isBefore033 = false } = {}): ModelSwarm {
+  startSeeder(): ModelSwarm {
     const swarm = new ModelSwarm(this.network)
     const found = [...this.network.announced(discoveryTopic(networkId))]
     for (const other of sampleItems(this.network.random, found, 12))
       swarm.joinPeer(other.keyPair.publicKey)
     swarm.join(discoveryTopic(networkId))
-    if (!isBefore033) swarm.join(sourceTopic(networkId, null))
+    swarm.join(sourceTopic(networkId, null))
     const { clock } = this.network
     const sinceMs = new Map<ModelSwarm, number>()
     swarm.on('connection', ({ remote }) => {
@@ -89,11 +85,7 @@ export class Crowd {
     const { shared, swarm } = installation
     this.stop(swarm)
     // Stops its timers, but leaves its announcements behind.
-    const topics = [
-      discoveryTopic(networkId),
-      sharedSwarmsTopic(networkId),
-      sourceTopic(networkId, tree)
-    ]
+    const topics = [discoveryTopic(networkId), sourceTopic(networkId, tree)]
     const stale = topics.filter((topic) => this.network.announced(topic).has(swarm))
     void shared?.close().then(() => {
       for (const topic of stale) this.network.announced(topic).add(swarm)

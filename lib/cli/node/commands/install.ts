@@ -21,8 +21,6 @@ import { installedServices, unitFolder } from '../../../daemon/systemd/installed
 import { numericAddress } from '../../../daemon/systemd/socket-address.ts'
 import { databasesBefore } from '../../../daemon/systemd/stop-order.ts'
 import { ownProgram, readUnit, writeUnit } from '../../../daemon/systemd/write-units.ts'
-import { undoForwarding } from '../../../host/launcher/forwarding.ts'
-import { readHostFirewall } from '../../../host/launcher/gateway-firewall.ts'
 import { realDisk } from '../../../host/system/disk.ts'
 import { systemctl } from '../../../daemon/systemd/service-manager.ts'
 
@@ -98,7 +96,6 @@ export async function uninstall(context: CommandContext): Promise<CommandResult>
   if (stops) await systemctl(['disable', '--now', ...files], context.signal)
   for (const file of files) await disk.remove(join(folder, file))
   if (stops) await systemctl(['daemon-reload'])
-  if (isLiveSystem) await undoForwarding(await readHostFirewall())
   const data = { name, folder, files }
   const stop = `stop it with: systemctl stop ota-node@${name}; then: systemctl daemon-reload`
   const nextSteps = isLiveSystem && !stops ? [stop] : []

@@ -34,7 +34,6 @@ import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
 import { openHome } from '../home.ts'
 import type { Pool } from '../../../core/evidence/pool.ts'
-import { brakesPerEpoch } from '../../../core/evidence/roles/brake-quota.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import { roleMembers } from '../../../core/trust/state/quorum.ts'
 
@@ -104,10 +103,7 @@ export async function publishBrake(
   const { publisher, authority } = home
   const { release, request, pool, delivery } = order
   const trust = currentTrust(authority.trustState).body
-  if ((await checkBrake(home, key, order)) >= brakesPerEpoch)
-    out.warn(
-      `nodes with Upswell 0.33.0 or older honour only a key's first ${brakesPerEpoch} brakes, and may ignore this one`
-    )
+  await checkBrake(home, key, order)
   const brakeOf = { release, request, hasHaltVerdict: (hex: string) => pool.hasHaltVerdict(hex) }
   const { id, peers } = await signAndPublish(context, home, {
     delivery,

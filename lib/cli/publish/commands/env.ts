@@ -1,8 +1,7 @@
 /** `env set`, `env import`, `env unset`, `env undo` and `env ls`. */
 import { OtaError } from '../../../core/base/errors.ts'
-import { escapeText, formatTable, listFirst } from '../../../core/base/format-text.ts'
+import { escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { channelKeysOf } from '../../../core/records/authority/channel-keys.ts'
-import { variablesSince } from '../../../core/records/authority/variables.ts'
 import type { BoxPair } from '../../../core/trust/private/box.ts'
 import { countSigners, hasKey } from '../../../core/trust/state/quorum.ts'
 import { channelChanges, isConfirmation } from '../../../core/trust/state/variable-changes.ts'
@@ -210,10 +209,6 @@ function deliveryNotes(
   hasReleases: boolean
 ): string[] {
   const notes: string[] = []
-  if (servers !== null && servers.older.length > 0)
-    notes.push(
-      `  too old to get it: ${listFirst(servers.older, 8)}; upgrade Upswell there to ${variablesSince}`
-    )
   if (!hasReleases)
     notes.push(
       servers === null

@@ -20,8 +20,6 @@ import { withPeer } from '../../../publisher/network/peer-session.ts'
 import { recipeData, recipeLines, sourceData } from '../review/source.ts'
 import { thisPlatform } from '../../../publisher/pack/platform.ts'
 import { applyExclusions } from '../../../core/artifact/exclude.ts'
-import { needsUpswell } from '../../../core/base/package-version.ts'
-import { leastBuilderVersion } from '../../../host/builder/older-builders.ts'
 import { findSecrets } from '../../../publisher/pack/secrets.ts'
 import {
   refuseIgnored,
@@ -33,8 +31,6 @@ import { noteExcluded, warnOfSecrets } from '../output/pack.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { artifactOf } from '../../../publisher/pack/pack.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
-
-const historyWarning = `${needsUpswell('building a commit without its history', '0.34.0')}: an older node downloads the finished files, and an older builder cannot attest them`
 
 /**
  * `pack --source` and `pack --git`: bundles a source and validates it as builders will. `--into`
@@ -58,8 +54,6 @@ export async function packFromSource(context: CommandContext): Promise<CommandRe
     const { tree, manifest } = opened.checkout
     const secrets = await findSecrets(publisher.disk, tree, manifest)
     await checkSource(context, publisher, from, { manifest, secrets })
-    await warnOfOlderBuilders(context, publisher, tree)
-    if (from.tag === 'git') out.warn(historyWarning)
     if (!context.dryRun) await cacheSource(publisher, source, { bundle, tree })
     const built =
       into === null
@@ -208,7 +202,6 @@ async function buildInto(
   try {
     const folder = await buildSource(first, await openSource(first, bundle, source))
     pack = await packBuilt(publisher.disk, folder, platform)
-    await warnOfOlderBuilders(context, publisher, folder)
   } finally {
     await removeWorkspace(first)
   }
@@ -218,17 +211,6 @@ async function buildInto(
   const mismatch = (built: Pack): OtaError => unreproducibleError(pack, built, platform)
   await buildRelease(second, { source, bundle, artifact, into: resolve(into), mismatch })
   return { into, treeDigest: pack.treeDigest }
-}
-
-async function warnOfOlderBuilders(
-  { out }: CommandContext,
-  { disk }: PublisherContext,
-  folder: string
-): Promise<void> {
-  const version = await leastBuilderVersion(disk, folder)
-  if (version === null) return
-  const needs = needsUpswell('because of the short form of ota.json, building this source', version)
-  out.warn(`${needs}: an older node that gets another tree keeps its current release`)
 }
 
 function readBundleSource({ flags, args }: CommandContext): GitBundleSource {

@@ -6,7 +6,6 @@ import { formatDuration } from '../../../core/base/quantities.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { toHex, type Bytes } from '../../../core/base/bytes.ts'
-import { signingSince } from '../../../core/records/frames/signing.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
 import { describeAwaited, describeCount } from '../../../publisher/cosigning/describe-request.ts'
 import {
@@ -128,7 +127,7 @@ async function waitForQuorum(
     shown = showProgress(context, draft, progress, shown)
     if (progress.isComplete) break
     if (clock.steadyMs() - connectedMs > connectMs) {
-      const why = session.whyNoPeers ?? `no connected peer runs Upswell ${signingSince} or newer`
+      const why = session.whyNoPeers ?? 'no connected peer relays requests'
       warn(`signers cannot reach the request: ${why}`, 'no peers')
     }
     if (clock.steadyMs() - startMs >= (context.timeoutMs ?? Infinity)) throw late(draft, progress)

@@ -4,7 +4,6 @@ import { errorMessage, OtaError } from '../../../core/base/errors.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import { signingSince } from '../../../core/records/frames/signing.ts'
 import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { OperationOptions, PublisherContext } from '../../../publisher/context.ts'
 import { isIdOf, isLabelOf, subjectOf } from '../../../publisher/cosigning/describe-request.ts'
@@ -52,7 +51,7 @@ export async function findRequests(
   const found = await collectRequests(context, session, clients, name)
   if (found.length > 0 || peer.gossip?.remote.signing.hasRelay === true) return found
   throw new OtaError('NO_PEERS', 'cannot tell whether a request is open', {
-    hint: `no peer with Upswell ${signingSince} or newer answered; name one with --peers, or ask the author for a request file`
+    hint: 'no peer answered; name one with --peers, or ask the author for a request file'
   })
 }
 

@@ -332,7 +332,7 @@ function otaJsonWarning(change: Difference): Row {
 
 /** Only a level 2 app takes new values while it runs, and only from a `params` release. */
 function paramsRows({ named, changes, restart }: ParamsReview, isLive: boolean): readonly Row[] {
-  const unset = 'not set: nodes use the defaults, but those before 0.34.0 keep their values'
+  const unset = 'not set: nodes use the defaults'
   if (changes.length === 0)
     return [named ? detail('params', 'as in the last release') : main('params', unset)]
   const parts = typeof restart === 'string' ? restart : restart.map(escapeText).join(', ')

@@ -5,10 +5,9 @@ import type { Artifact, Release } from '../../../core/records/authority/release.
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import type { NodeRow } from '../../../publisher/fleet/types.ts'
 import { hasIndependentOperators } from '../../../core/trust/state/quorum.ts'
-import {
-  isNewEnough,
-  unsupportedNodesWarning
-} from '../../../publisher/members/reported-version.ts'
+import { unsupportedNodesWarning } from '../../../publisher/members/reported-version.ts'
+import { oldestSupported } from '../../../core/base/package-version.ts'
+import { isAtLeast } from '../../../core/base/parse.ts'
 import type { OlderNodesCheck } from '../../../publisher/fleet/node-versions.ts'
 import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import {
@@ -31,7 +30,6 @@ import {
   acceptsGuesses,
   acceptsErrorOutput
 } from '../../../core/records/authority/control.ts'
-import { isPrivate, privacySince } from '../../../core/records/authority/privacy.ts'
 import { repeatTag } from '../../../core/records/authority/kept-revocations.ts'
 import type { Revoke } from '../../../core/records/authority/revoke.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
@@ -50,11 +48,7 @@ import { warnOfSecrets, downloadData } from '../output/pack.ts'
 import { draftAge, extLines, issuedLines, trustChanges, trustEffects, trustLines } from './trust.ts'
 import { recipeData, sourceData } from './source.ts'
 import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
-import {
-  firstStageOf,
-  firstStageSince,
-  isImmediate
-} from '../../../core/records/authority/pace-extension.ts'
+import { firstStageOf, isImmediate } from '../../../core/records/authority/pace-extension.ts'
 import { policyTags } from '../../../core/records/authority/statement-body.ts'
 import { entriesOf, isMerged, mergedRevokeTags } from '../../../core/trust/merged-revokes.ts'
 import { networkRules, planRules, trustRules } from '../../../core/evidence/modes.ts'
@@ -257,25 +251,13 @@ async function showRelease(
     data: { ...releaseData(draft, review), ...followerData(followers) },
     lines: [
       ...releaseLines(out, draft, withFleet, publisher.clock.wallMs()),
-      ...[...oneWayWarnings(input, release), ...firstStageWarnings(input, release)].map(
-        (text) => `! ${text}`
-      ),
+      ...oneWayWarnings(input, release).map((text) => `! ${text}`),
       ...(await describeBrokenMembers(input, release))
     ],
     unbuilt: review.artifacts.filter((one) => one.ownBuild === null).map((one) => one.artifact),
     secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
     sentence: `${subject}, for everyone on "${release.channel}"`
   }
-}
-
-function firstStageWarnings({ statuses = [] }: ReviewInput, release: Release): readonly string[] {
-  const older = statuses.filter(
-    ({ report }) => report.channel === release.channel && !isNewEnough(report, firstStageSince)
-  )
-  if (older.length === 0 || firstStageOf(release.policy) === 0) return []
-  return [
-    `Upswell is older than ${firstStageSince} on ${pluralize(older.length, 'node')}; such a node starts as soon as the first stage has passed, as under --plan auto`
-  ]
 }
 
 function followerData({ total, durationMs }: FollowerReview) {
@@ -285,9 +267,10 @@ function followerData({ total, durationMs }: FollowerReview) {
 /** An unknown fleet gets the warning once: with the release that raises the required version. */
 function mayLeaveNodes({ release, last }: ReleaseReview, hasOlderNodes?: OlderNodesCheck): boolean {
   const { daemon } = release.policy.targeting.requires
-  // Every node of a private network can read private releases.
-  if (daemon === '' || (isPrivate(release) && daemon === privacySince)) return false
-  return hasOlderNodes?.(daemon) ?? last?.body.policy.targeting.requires.daemon !== daemon
+  if (daemon === '') return false
+  // No node is left behind by the first release, unless a supported version cannot run it.
+  const before = last?.body.policy.targeting.requires.daemon ?? oldestSupported
+  return hasOlderNodes?.(daemon) ?? !isAtLeast(before, daemon)
 }
 
 async function showTrust(

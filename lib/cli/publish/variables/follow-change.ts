@@ -8,7 +8,6 @@ import type { TrialReport } from '../../../core/evidence/change-trials.ts'
 import { describeVariables } from '../../../core/problems/fault-text.ts'
 import { normaliseEntries } from '../../../core/records/authority/signature-entries.ts'
 import { encodeStatement, type Entry } from '../../../core/records/authority/statement.ts'
-import { variablesSince } from '../../../core/records/authority/variables.ts'
 import type { StatusReport } from '../../../core/records/status-report.ts'
 import type { BoxPair } from '../../../core/trust/private/box.ts'
 import { openValues } from '../../../core/trust/private/variable-values.ts'
@@ -22,7 +21,7 @@ import {
 } from '../../../core/variables/current.ts'
 import type { Verdict } from '../../../core/variables/verdict.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
-import { isNewEnough } from '../../../publisher/members/reported-version.ts'
+import { isSupported } from '../../../publisher/members/reported-version.ts'
 import type { Observation } from '../../../publisher/fleet/with-observer.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import {
@@ -57,7 +56,7 @@ interface ReportingServer extends Server {
 
 export interface ChannelServers {
   readonly current: readonly ReportingServer[]
-  /** The names of those that are too old for variables, and of those that did not answer. */
+  /** The names of those that are no longer supported, and of those that did not answer. */
   readonly older: readonly string[]
   readonly offline: readonly string[]
 }
@@ -87,10 +86,9 @@ export function channelServers({ observer, peer }: Observation, channel: string)
       ? []
       : [{ key: status.key, name: escapeText(name), report: status.report }]
   })
-  const current = online.filter(({ report }) => isNewEnough(report, variablesSince))
   return {
-    current,
-    older: online.filter((server) => !current.includes(server)).map(({ name }) => name),
+    current: online,
+    older: online.filter(({ report }) => !isSupported(report)).map(({ name }) => name),
     offline: rows.filter(({ state }) => state === 'offline').map(({ name }) => escapeText(name))
   }
 }
@@ -215,12 +213,10 @@ function questionText({ current }: ChannelServers): string | null {
 
 export function progressText(
   { state, applied, trying }: Pick<ChangeProgress, 'state' | 'applied' | 'trying'>,
-  { current, older }: Pick<ChannelServers, 'current' | 'older'>
+  { current }: Pick<ChannelServers, 'current'>
 ): string {
   if (state === 'reverting')
     return 'the app fails with the change; nodes are returning to the previous values'
-  if (current.length === 0 && older.length > 0)
-    return `only nodes before ${variablesSince} have answered, and those have no variables`
   // The reports and memberships of nodes can arrive seconds after the connection.
   if (current.length === 0) return 'waiting for a node that runs the app to answer'
   const now = trying.length === 0 ? '' : `; ${listFirst(trying, shownMax)} trying it`
@@ -295,7 +291,6 @@ function conclude(
   if (state === 'overridden') out.warn(overriddenText)
   else warn(overriding, 'these nodes keep the values of their own settings')
   warn(offline, 'offline, and will take it on their return')
-  warn(older, 'too old to get it')
   return out.conclude(
     'env',
     { state, applied, stuck, offline, older, overriding },

@@ -93,9 +93,6 @@ export function withCheckedRollback(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.checkedRollback)
 }
 
-/** Older nodes ignore the least time of a first stage. */
-export const firstStageSince = '0.34.0'
-
 /** The least time for which the first stage is observed, whatever its results. 0 if there is none. */
 export function firstStageOf({ ext }: Pick<Policy, 'ext'>): number {
   const value = readPolicyExtension(ext, policyTags.firstStage, ms)

@@ -5,8 +5,6 @@ import { ext, inOrder, list, type Ext } from '../codec/collections.ts'
 import { blob, fixed, key, name, oneOf, text, uint, within } from '../codec/primitives.ts'
 import { head } from './common-fields.ts'
 
-/** The first version that gives an app its channel's variables. */
-export const variablesSince = '0.15.0'
 /** Changes refer to each other by this many bytes of their ids. */
 export const changeRefBytes = 16
 /** Above the variables of a channel, which may each have a change of their own. */

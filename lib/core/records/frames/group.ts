@@ -8,8 +8,6 @@ import { inOrder, opt } from '../codec/collections.ts'
 import { bool, fixed, id, key, name, oneOf, text } from '../codec/primitives.ts'
 import { frameCodec } from './status.ts'
 
-/** The first version that answers and relays these requests. */
-export const groupSince = '0.21.0'
 export const listedMembersMax = 256
 
 /** Stands for a value of the label that divides a channel into groups. */

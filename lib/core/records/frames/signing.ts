@@ -8,8 +8,6 @@ import { inOrder, opt } from '../codec/collections.ts'
 import { blob, fixed, id, key, ms, oneOf, uint, within } from '../codec/primitives.ts'
 import { frameCodec } from './status.ts'
 
-/** The first version that relays these messages. */
-export const signingSince = '0.30.0'
 export const chunkBytes = 32 * KIB
 export const offerBytesMax = 2 * MIB
 /** So many entries of the largest size fit into one call. */

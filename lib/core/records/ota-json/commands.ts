@@ -18,8 +18,8 @@ const nodeNames =
 /** These would also act on the programs through which the node starts an app. */
 const loaderNames =
   /^(?:NODE_OPTIONS|DYLD_.*|LD_(?:PRELOAD|AUDIT|(?:LIBRARY|ORIGIN)_PATH|(?:DEBUG|PROFILE)(?:_OUTPUT)?))$/i
-/** What nodes before 0.12.0 reserve. */
-const formerNames =
+/** A build reserves whole prefixes, as builders of every version do. */
+const buildNames =
   /^(?:NODE_OPTIONS|PATH|HOME|TMPDIR|PORT|WATCHDOG_USEC|NOTIFY_SOCKET|(?:LD|DYLD|OTA|LISTEN|PORT)_.*)$/i
 const plainName = /^[A-Za-z_][A-Za-z0-9_]{0,63}$/
 /** A container's variables affect only the container, so only the node's own are reserved. */
@@ -36,21 +36,10 @@ export function isLoaderEnv(name: string): boolean {
   return loaderNames.test(name)
 }
 
-/** Whether nodes of every version accept the name in any release. */
-export function isPlainEnv(name: string): boolean {
-  return plainName.test(name) && !formerNames.test(name)
-}
-
-/** Whether a launcher before 0.12.0 refuses to start a process that has the variable. */
-export function needsNewerLauncher(name: string): boolean {
-  return /^(?:LD_|(?:BASH_)?ENV$)/i.test(name)
-}
-
 const nameRules = {
   process: { valid: plainName, isReserved: isReservedEnv },
   image: { valid: imageName, isReserved: (name: string) => reservedInImage.test(name) },
-  // A build must work on builders of every version.
-  build: { valid: plainName, isReserved: (name: string) => formerNames.test(name) }
+  build: { valid: plainName, isReserved: (name: string) => buildNames.test(name) }
 }
 
 /** Reads environment variables, rejecting invalid and reserved names. */
@@ -81,10 +70,6 @@ export interface CommandScope {
   readonly ports: readonly string[]
   /** In an image every path belongs to the release, and other placeholders are left to a shell. */
   readonly isImage: boolean
-}
-
-export function hasFormatWord(argv: readonly string[]): boolean {
-  return argv.some((word) => /%\{[A-Za-z_]+\}/.test(word.replaceAll(pathPlaceholders, ' ')))
 }
 
 /** Reads a start or probe command and checks its placeholders. */

@@ -80,8 +80,6 @@ function publishedKeyOf(path: readonly (string | number)[]): string | null {
 
 /** In `handover`, repeats a class that the author has not chosen. Older nodes ignore the key. */
 export const defaultClassKey = 'x-upswell-default'
-/** The first version that writes the key when it packs the short form. */
-export const defaultClassSince = '0.34.0'
 
 /** The fields of `handover` for a class that the author has not chosen. */
 export function defaultClass(hasFiles: boolean): Readonly<Record<string, string>> {

@@ -48,15 +48,12 @@ export interface ProbeScope extends CommandScope {
 }
 
 interface ProbeKind<P extends Probe> {
-  /** The first version whose nodes know the kind; null if all do. */
-  readonly since: string | null
   /** `value` is under the kind's name in `health.probe`, and `get` gives the keys beside it. */
   readonly read: (value: Field, scope: ProbeScope, get: (key: string) => Field) => P
 }
 
 export const probeKinds: { readonly [P in Probe as P['tag']]: ProbeKind<P> } = {
   http: {
-    since: null,
     read(value, scope, get) {
       const [, name = '', path = ''] = /^([^:]*):(.*)$/.exec(value.text(512)) ?? []
       if (!path.startsWith('/')) value.fail(`expected ${scope.namesPort ? 'PORT' : 'LISTEN'}:/path`)
@@ -66,15 +63,12 @@ export const probeKinds: { readonly [P in Probe as P['tag']]: ProbeKind<P> } = {
     }
   },
   tcp: {
-    since: null,
     read: (value, scope) => ({ tag: 'tcp', listen: listenName(value.text(32), value, scope) })
   },
   command: {
-    since: null,
     read: (value, scope) => ({ tag: 'command', run: readStart(value, scope) })
   },
   alive: {
-    since: null,
     read: (value) => ({ tag: 'alive', aliveMs: value.seconds(0.1, 3_600) })
   }
 }

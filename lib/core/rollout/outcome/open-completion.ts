@@ -4,19 +4,15 @@
  */
 import { noRelease } from '../../evidence/census/census-set.ts'
 import { verdictCutoff, verdictRank } from '../../evidence/draws.ts'
-import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import type { Voter } from '../../evidence/reports/verdict-set.ts'
 import { failedCanaries, unacceptedFailures } from '../state/accepted-failures.ts'
 import { channelMembers, type MembersInput } from '../state/channel-members.ts'
 import { followersOf, missedPresenceMax, presenceIntervalMs } from '../state/liveness.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
-import { hasPassed } from '../../evidence/reports/reporter.ts'
 
 /** Whether more nodes say that the rollout has completed than contradict that. */
 export function isCompletedByMajority(input: MembersInput, facts: ReleaseFacts): boolean {
   const { completed } = input.pool.finalVerdicts(facts.hex)
-  if (completed.length === 0)
-    return finishedWithoutVerdict(input, facts).length > 0 && dissenters(input, facts).length === 0
   if (!hasWitness(input, facts)) return false
   // A large fleet has verdicts only from the drawn nodes, so only those are compared.
   const { draw, stagePlan } = facts.rollout
@@ -46,10 +42,6 @@ function hasWitness(input: MembersInput, facts: ReleaseFacts): boolean {
 /** The nodes that have no verdict, and still follow the rollout, failed, or run another release. */
 function dissenters(input: MembersInput, facts: ReleaseFacts): readonly Voter[] {
   const { pool } = input
-  const finished = [
-    ...pool.finalVerdicts(facts.hex).completed,
-    ...finishedWithoutVerdict(input, facts)
-  ]
   const hasApp = ({ hex }: Voter): boolean => pool.presence.get(hex)?.running !== noRelease
   const all = [
     ...followersOf(input, facts).filter(hasApp),
@@ -57,18 +49,9 @@ function dissenters(input: MembersInput, facts: ReleaseFacts): readonly Voter[] 
     ...nodesOnOtherReleases(input, facts)
   ]
   const byKey = new Map(all.map((node) => [node.hex, node]))
-  for (const { hex } of finished) byKey.delete(hex)
+  for (const { hex } of pool.finalVerdicts(facts.hex).completed) byKey.delete(hex)
   for (const hex of facts.rollout.excluded) byKey.delete(hex)
   return [...byKey.values()]
-}
-
-/** Nodes before 0.30.0 sign neither verdicts nor presence records, so their last report stands in. */
-function finishedWithoutVerdict({ pool }: MembersInput, facts: ReleaseFacts): readonly Voter[] {
-  if (facts.rollout.rules.hasStages) return []
-  return pool
-    .reporters(facts.hex)
-    .filter(({ hex, conflict }) => !conflict && !pool.presence.has(hex))
-    .filter((node) => hasPassed(node) && node.result.age >= reportSeq.closing)
 }
 
 /** The online nodes that run another release of the channel, as they do if this one was skipped. */

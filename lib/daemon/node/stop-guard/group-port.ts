@@ -25,6 +25,6 @@ export interface GroupPort {
   passingForMs?(): number | null
   /** Called while a stop waits for a repair, or a restart for a busy machine. `reason` is for the operator. */
   onBlocked(reason: string): void
-  /** Whether a member is known to be too old to answer. */
+  /** Whether a member cannot answer, because it runs the library. */
   isOutdated(key: Bytes): boolean
 }

@@ -1,18 +1,13 @@
 import type { Connection, Discovery } from 'hyperswarm'
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { copy, equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
-import { evictOldest, sampleItems } from '../../../core/base/collections.ts'
+import { sampleItems } from '../../../core/base/collections.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { GossipContext } from '../context.ts'
 import type { GossipOptions } from '../options.ts'
 import { TimerGroup } from '../timer-group.ts'
-import {
-  discoveryTopic,
-  sharedSwarmsTopic,
-  sourceTopic,
-  type TopicSubscription
-} from './topic-shards.ts'
+import { discoveryTopic, sourceTopic, type TopicSubscription } from './topic-shards.ts'
 import type { SwarmAdapter } from './swarm.ts'
 import { JoinedTopics, type OnError } from './joined-topics.ts'
 import { SwarmShare, type AppSwarm, type Room } from './swarm-share.ts'
@@ -25,8 +20,6 @@ const announceMs = 3 * SECOND
 const lookupBackoff = { leastMs: 5 * SECOND, mostMs: 10 * MINUTE }
 /** A stage begins for many at once, so their searches for a source are spread by the fleet's size. */
 const sourceSpread = { leastMs: 5 * SECOND, perPeerMs: SECOND }
-/** A lookup returns only a sample of a topic's keys, so it takes several to know the installations. */
-const installationLimits = { lookupsPerSearch: 4, keys: 4_096 }
 
 /** The keys from a lookup that have not been dialled yet. */
 interface Search {
@@ -58,8 +51,6 @@ export class SharedSwarm implements SwarmAdapter {
   readonly #topics: JoinedTopics
   readonly #timers: TimerGroup
   readonly #queries = new Set<{ destroy(): void }>()
-  /** The hex keys of the installations on apps' swarms, which are no seeders. */
-  readonly #installations = new Set<string>()
   #subscriptions: readonly TopicSubscription[]
   #peerSearch: Search | null = null
   #sourceSearch: Search | null = null
@@ -167,32 +158,8 @@ export class SharedSwarm implements SwarmAdapter {
       const hasArrived = equal(offeredTree?.() ?? network, tree)
       if (hasArrived || !this.#room().mayDialSource) return
       const topics = [sourceTopic(network, null), sourceTopic(network, tree)]
-      this.#sourceSearch = this.#lookUp(topics, (search) => this.#findOlderSeeder(search))
+      this.#sourceSearch = this.#lookUp(topics)
     })
-  }
-
-  /**
-   * A seeder before 0.33.0 announces only the network's topic, among all the installations. A wrong
-   * guess keeps its connection, so none is made while lookups still show unknown installations.
-   */
-  async #findOlderSeeder(search: Search): Promise<void> {
-    const known = this.#installations
-    const isNeeded = (): boolean =>
-      search === this.#sourceSearch &&
-      !this.#share.isAlive(search.dialled ?? '') &&
-      this.#room().mayDial
-    for (let lookups = 0, hasNews = true; hasNews; lookups++) {
-      if (lookups === installationLimits.lookupsPerSearch || !isNeeded()) return
-      const before = known.size
-      await this.#query(sharedSwarmsTopic(this.#options.network), search, (key) =>
-        known.add(toHex(key))
-      )
-      hasNews = known.size > before
-      while (known.size > installationLimits.keys) evictOldest(known, installationLimits.keys)
-    }
-    for (const { topic } of this.#subscriptions)
-      if (isNeeded())
-        await this.#query(topic, search, (key) => known.has(toHex(key)) || addKey(search, key))
   }
 
   wouldDial(key: Bytes): boolean {
@@ -254,8 +221,6 @@ export class SharedSwarm implements SwarmAdapter {
     if (!this.#admitsStrangers) room = { ...room, mayAnnounce: false, mayOffer: false }
     const tree = room.mayOffer ? (this.#options.offeredTree?.() ?? null) : null
     const topics = this.#subscriptions.filter(({ announces }) => announces && room.mayAnnounce)
-    if (topics.length > 0)
-      topics.push({ topic: sharedSwarmsTopic(this.#options.network), announces: true })
     if (tree !== null)
       topics.push({ topic: sourceTopic(this.#options.network, tree), announces: true })
     this.#topics.update(topics, this.#onError)
@@ -286,25 +251,24 @@ export class SharedSwarm implements SwarmAdapter {
   }
 
   /** The search gets its keys as they arrive, one topic after the other. */
-  #lookUp(topics: readonly Bytes[], then?: (search: Search) => Promise<void>): Search {
+  #lookUp(topics: readonly Bytes[]): Search {
     const seen = new Set([toHex(this.key)])
     const search: Search = { keys: [], seen, untilMs: this.#nowMs + dialMs }
     const run = async (): Promise<void> => {
-      for (const topic of topics) await this.#query(topic, search, (key) => addKey(search, key))
-      await then?.(search)
+      for (const topic of topics) await this.#query(topic, search)
     }
     run().catch((error: unknown) => this.#isOnline && this.#onError(error))
     return search
   }
 
-  async #query(topic: Bytes, search: Search, onKey: (key: Bytes) => unknown): Promise<void> {
+  async #query(topic: Bytes, search: Search): Promise<void> {
     const query = this.#isOnline ? this.#swarm.dht?.lookup(topic) : undefined
     if (query === undefined) return
     this.#queries.add(query)
     try {
       for await (const { peers } of query) {
         for (const { publicKey } of sampleItems(this.#context.random, peers, peers.length))
-          onKey(publicKey)
+          addKey(search, publicKey)
         search.untilMs = this.#nowMs + dialMs
         this.#peersSeen = Math.max(this.#peersSeen, search.seen.size)
         this.#onUpdate()

@@ -24,11 +24,6 @@ export function sourceTopic(network: Bytes, tree: Bytes | null): Bytes {
   return hash([fromText('upswell/sources/1'), ...(tree === null ? [] : [tree])], network)
 }
 
-/** An installation on an app's swarm announces this whenever it announces the network's topic. */
-export function sharedSwarmsTopic(network: Bytes): Bytes {
-  return hash([fromText('upswell/shared-swarms/1')], network)
-}
-
 /** Log2 of the shard count for a fleet of `nodes`. Keeps `currentBits` while it is adequate. */
 export function shardBitsFor(nodes: number, currentBits: number): number {
   const isUnderfull = currentBits > 0 && nodes * 2 < nodesPerTopic * 2 ** currentBits

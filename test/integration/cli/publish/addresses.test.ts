@@ -13,14 +13,14 @@ test('a needed version is named only if there may be an older node', async (t) =
   await signers.createSoloNetwork('a')
   signers.writeBuild('build', '1.0.0')
   const path = signers.file('build/ota.json')
-  writeFileSync(path, readFileSync(path, 'utf8').replace('{', '{"release":{"run":["true"]},'))
+  writeFileSync(path, readFileSync(path, 'utf8').replace('{', '{"requires":{"daemon":"0.35.0"},'))
   const output = async (...flags: readonly string[]): Promise<string> => {
     const { stdout, stderr } = await signers.run('a', 'release', 'build', '--dry-run', ...flags)
     return stdout + stderr
   }
-  t.ok((await output('--alone')).includes('Upswell 0.5.0 or newer'))
+  t.ok((await output('--alone')).includes('Upswell 0.35.0 or newer'))
   const online = await output(...loopback)
-  t.ok(online.includes('plan ') && !online.includes('0.5.0'), online)
+  t.ok(online.includes('plan ') && !online.includes('0.35.0'), online)
 })
 
 test('a home keeps its address, and others remember it', { timeout: 240_000 }, async (t) => {

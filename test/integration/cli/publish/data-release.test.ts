@@ -48,9 +48,8 @@ test('signers see what activate needs, and older nodes hold it', slow, async (t)
   const { stdout } = await signers.run('a', ...release('site'))
   const shown = ['usually root', "--allow-activate 'systemctl restart shop'", 'no health probe']
   for (const text of shown) t.ok(stdout.includes(text), text)
-  t.ok(stdout.includes('Upswell 0.7.0 or newer'), stdout)
   const { trustState } = await requireAuthority(openContext(signers.person('a').home, {}))
-  t.is(admittedReleases(trustState, 'stable')[0]?.body.policy.targeting.requires.daemon, '0.7.0')
+  t.is(admittedReleases(trustState, 'stable')[0]?.body.policy.targeting.requires.daemon, '0.32.0')
 
   writeFileSync(signers.file('site/ota.json'), JSON.stringify(data))
   const dropped = await signers.run('a', ...release('site'))

@@ -49,7 +49,7 @@ test('--now ends the unfinished rollout, also of the same files, once', slow, as
 test('verify keeps a release from older nodes, and is left out of a rollback', slow, async (t) => {
   const { run, publish } = await solo(t, { verify: { run: ['true'] } })
   const { policy } = (await publish('1')).known.body
-  t.alike([hasVerify(policy), policy.targeting.requires.daemon], [true, '0.22.0'])
+  t.alike([hasVerify(policy), policy.targeting.requires.daemon], [true, '0.32.0'])
   t.ok(hasVerify((await publish('2', '--now')).known.body.policy))
   const { body } = (await run('rollback')).known
   t.alike([body.label, hasVerify(body.policy)], ['1', false])

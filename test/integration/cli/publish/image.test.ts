@@ -222,7 +222,6 @@ test('a multi-platform image is one release, which a signer reproduces', slow, a
   )
   t.is(exit, 10, stderr)
   t.ok(/"1.4"[^]*platform +linux-x64[^]*runs +\/app[^]*platform +linux-arm64/.test(stdout), stdout)
-  t.ok(/needs +Upswell 0.7.0/.test(stdout), 'older nodes keep their app')
   t.ok(
     /nodes cannot run linux\/s390x/.test(stderr) && /set-id bits.*\/bin\/su/.test(stderr),
     stderr

@@ -27,7 +27,6 @@ test('reviews and aborts never promise that a converted node goes back', async (
 
   const second = await review('2', converting)
   t.ok(second.includes('! one-way: a node that starts it converts its data to schema 2'), second)
-  t.ok(second.includes('Upswell 0.31.0 or newer; older nodes keep their release'))
   t.absent(second.includes('unknown field'))
   await commit('r2')
   const aborted = await abort('2.0.0')

@@ -2,7 +2,6 @@
 import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
-import { leastBuilderVersion } from '../../../../lib/host/builder/older-builders.ts'
 import { plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { packBuilt } from '../../../../lib/host/builder/build.ts'
@@ -43,7 +42,7 @@ test('comments and links are normalised at every step', slow, async (t) => {
   cpSync(signers.file('build'), signers.file('mine'), { recursive: true, verbatimSymlinks: true })
   await signers.must('a', 'sign', 'file:r.req', '--build', 'file:mine', '-o', 'file:r.sig')
   await signers.must('a', 'commit', 'file:r.req', 'file:r.sig', '--alone')
-  t.is(await requiredDaemon(signers), '')
+  t.is(await requiredDaemon(signers), '0.32.0')
   t.is(readFileSync(path, 'utf8'), edited, 'the folder is not changed')
 })
 
@@ -60,38 +59,26 @@ test('the short form is written out at every step, for nodes of any version', sl
   writeFileSync(signers.file('mine/ota.json'), short.replace('\n', '\r\n'))
   await signers.must('a', 'sign', 'file:r.req', '--build', 'file:mine', '-o', 'file:r.sig')
   await signers.must('a', 'commit', 'file:r.req', 'file:r.sig', '--alone')
-  t.is(await requiredDaemon(signers), '')
+  t.is(await requiredDaemon(signers), '0.32.0')
   t.is(readFileSync(signers.file('build/ota.json'), 'utf8'), short, 'the folder is not changed')
-  t.is(await leastBuilderVersion(disk, signers.file('mine')), '0.34.0')
   const built = await packBuilt(disk, signers.file('mine'), '')
   writeFileSync(signers.file('mine/ota.json'), plainOtaJson(fromText(short)))
-  t.is(await leastBuilderVersion(disk, signers.file('mine')), null)
   t.alike((await packBuilt(disk, signers.file('mine'), '')).treeDigest, built.treeDigest)
 })
 
-test('a field that older nodes reject requires its version, and says so', slow, async (t) => {
+test('the release that first leaves older nodes out says so, once', slow, async (t) => {
   const signers = await InProcessSigners.solo(t)
-  signers.writeBuild('build', '1.0.0', {
-    listen: [{ name: 'http', default: '127.0.0.1:8080' }],
-    health: { probe: { http: 'http:/', headers: { Host: 'shop.test' } } }
-  })
-  symlinkSync('.', signers.file('build/top'))
-  const { stdout } = await signers.run('a', ...release)
-  t.ok(stdout.includes('Upswell 0.5.0 or newer'), stdout)
-  t.is(await requiredDaemon(signers), '0.5.0')
-})
-
-test('a tree that older nodes reject requires 0.4.0, and says so', slow, async (t) => {
-  const signers = await InProcessSigners.solo(t)
-  signers.writeBuild('build', '1.0.0', { requires: { daemon: '0.2' } })
-  symlinkSync('.', signers.file('build/top'))
-  t.ok((await signers.run('a', ...pack)).stderr.includes('needs Upswell 0.4.0'))
-  await signers.must('a', 'propose', 'file:r.pack', '-o', 'file:r.req')
-  t.ok((await signers.run('a', 'review', 'file:r.req')).stdout.includes('Upswell 0.4.0 or newer'))
-  await signers.must('a', ...release)
-  t.is(await requiredDaemon(signers), '0.4.0')
+  const isWarned = async (version: string, fields = {}): Promise<boolean> => {
+    signers.writeBuild('build', version, fields)
+    const { stdout } = await signers.run('a', ...release)
+    return stdout.includes('or newer; older nodes keep their release')
+  }
+  t.absent(await isWarned('1.0.0', { requires: { daemon: '0.2' } }))
+  t.is(await requiredDaemon(signers), '0.2')
+  t.ok(await isWarned('1.1.0'))
+  t.absent(await isWarned('1.2.0'))
   await signers.must('a', 'promote', 'stable', '--to', 'lts', '--alone')
-  t.is(await requiredDaemon(signers, 'lts'), '0.4.0')
+  t.is(await requiredDaemon(signers, 'lts'), '0.32.0')
 })
 
 test('all refused paths are reported at once', slow, async (t) => {

@@ -6,7 +6,6 @@ import { formatJoin } from '../../../../lib/core/trust/join-string.ts'
 import { localApp } from '../../../../lib/host/config/app-settings.ts'
 import { parseEnvFile } from '../../../../lib/host/config/env-file.ts'
 import { readConfig } from '../../../../lib/host/config/read-config.ts'
-import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 import { runNodeCli } from '../../../support/cli/node-cli.ts'
 import { decode, minimal, refusedAt } from '../../../support/core/records/ota-json-samples.ts'
 import { launchedHome, openDaemon } from '../../../support/host/test-host.ts'
@@ -19,16 +18,9 @@ const proxied = {
   handover: { proxy: 'bytes', warm: 0, observe: 0.1 }
 }
 
-const required = (fields: object) => newestField(decode({ ...minimal, ...fields }))?.version
-
-const large = (count: number, bytes: number) => ({
-  env: Object.fromEntries(Array.from({ length: count }, (_, at) => [`V${at}`, 'x'.repeat(bytes)]))
-})
-
-test('a release may set ordinary names, and older nodes hold it', (t) => {
-  for (const name of ordinary) t.is(required({ env: { [name]: 'x' } }), '0.12.0', name)
-  t.is(required({ env: { ENVIRONMENT: 'x', PORTAL: 'x' } }), undefined)
-  t.alike([required(large(16, 4_000)), required(large(16, 4_060))], [undefined, '0.12.0'])
+test('a release may set ordinary names', (t) => {
+  for (const name of [...ordinary, 'ENVIRONMENT', 'PORTAL'])
+    t.is(decode({ ...minimal, env: { [name]: 'x' } }).env.get(name), 'x', name)
   t.is(refusedAt({ ...minimal, ...proxied, env: { PORT_HTTP: '1' } }), 'env')
 })
 

@@ -6,7 +6,6 @@ import { viewInput } from '../../../../lib/core/artifact/input-view.ts'
 import { scanTree } from '../../../../lib/core/artifact/scan.ts'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
-import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { disk, writeTree, type TreeSpec } from '../../../support/core/artifact/trees.ts'
 import { a, b, c, TreeHome } from '../../../support/host/tree-home.ts'
@@ -189,7 +188,7 @@ test('local data at persistent paths is not packed', async (t) => {
   )
 })
 
-test('invalid paths are refused, and older nodes do not get the fields', async (t) => {
+test('invalid paths are refused', async (t) => {
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [['uploads'], /expected an object/],
     [{ folders: ['/srv/uploads'] }, /not a path inside/],
@@ -204,9 +203,4 @@ test('invalid paths are refused, and older nodes do not get the fields', async (
   for (const [value, message] of cases) await t.exception(() => decode({ persist: value }), message)
   await t.exception(() => decode({ release: 'migrate' }), /expected an object/)
   await t.exception(() => decode({ release: { run: ['a', '${PORT}'] } }), /unknown placeholder/)
-  t.alike(newestField(decode({ persist })), { version: '0.5.0', feature: 'persist' })
-  t.alike(newestField(decode({ release: { run: ['a'] } })), {
-    version: '0.5.0',
-    feature: 'release'
-  })
 })

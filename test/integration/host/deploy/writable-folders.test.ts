@@ -14,7 +14,6 @@ import { unpackPatch } from '../../../../lib/core/artifact/unpack-patch.ts'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { equal, fromText } from '../../../../lib/core/base/bytes.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
-import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 import { disk, packFolder, writeTree } from '../../../support/core/artifact/trees.ts'
 import { a, b, TreeHome } from '../../../support/host/tree-home.ts'
 
@@ -132,7 +131,7 @@ test("the app's user owns only these folders", { skip: process.getuid?.() !== 0 
   t.alike(owners(), [0, 0, 2, 2], 'after a change of user')
 })
 
-test('invalid folders are refused, and older nodes do not get the field', async (t) => {
+test('invalid folders are refused', async (t) => {
   const cases: readonly (readonly [object, RegExp])[] = [
     [{ writable: 'tmp' }, /expected a list/],
     [{ writable: { folders: ['tmp'] } }, /expected a list/],
@@ -147,8 +146,5 @@ test('invalid folders are refused, and older nodes do not get the field', async 
   const entries = [{ tag: 'link', path: 'a', target: '.' }] as const
   await t.exception(() => checkWritable({ entries }, ['a/b']), /is a link/)
   const ota = decode({ writable: ['./a/'] })
-  t.alike(
-    [ota.writable, ota.handover.class, newestField(ota)?.version],
-    [['a'], 'overlap', '0.30.0']
-  )
+  t.alike([ota.writable, ota.handover.class], [['a'], 'overlap'])
 })

@@ -4,12 +4,9 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { promisify } from 'node:util'
 import test, { type TestContext } from 'brittle'
-import { hostAddress, proxyAddress } from '../../../../lib/core/base/container-addresses.ts'
+import { hostAddress } from '../../../../lib/core/base/container-addresses.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
-import { forwarding, undoForwarding } from '../../../../lib/host/launcher/forwarding.ts'
-import { readHostFirewall } from '../../../../lib/host/launcher/gateway-firewall.ts'
 import { NetworkNamespace } from '../../../../lib/host/launcher/network-namespace.ts'
-import { oldForwarding } from '../../../support/host/old-forwarding.ts'
 import { enterOwnNetwork } from '../../../support/own-network.ts'
 import { until } from '../../../support/wait.ts'
 
@@ -118,32 +115,4 @@ test('a change of rules spares an open connection, which gets keepalive', option
   await until(async () => !(await reaches(denied)), 200)
   t.alike([await echo(), await reaches(allowed)], ['a', true])
   await until(() => sh(`ss -Hto dst ${denied} dport 7001`).includes('keepalive'), 200)
-})
-
-const settings = 'cd /proc/sys/net/ipv4; echo $(cat ip_forward conf/all/accept_redirects)'
-const rules = 'iptables-save | grep -e ^-A -e "^:FORWARD DROP" | paste -s -'
-const undo = async (): Promise<readonly string[]> => {
-  await undoForwarding(await readHostFirewall())
-  return [sh(settings).trim(), sh(rules).trim()]
-}
-
-test('the forwarding of 0.10.0 is undone once nothing depends on it', options, async (t) => {
-  const { inside, watch } = await openNetwork(t)
-  const [policy, dnat] = [':FORWARD DROP [0:0]', '-A FORWARD -m conntrack --ctstate DNAT -j ACCEPT']
-  sh(oldForwarding)
-  const old = [sh(settings).trim(), sh(rules).trim()]
-  await inside(`ip route add default via ${proxyAddress} metric 1`)
-  t.alike(await undo(), old, 'a container of an older launcher runs')
-  await inside(`ip route delete default via ${proxyAddress} metric 1`)
-  await watch()
-  t.alike([sh(settings).trim(), sh(rules).trim()], ['0 0', policy])
-  t.absent(await forwarding(), 'an older launcher does not turn it on again')
-
-  for (const rule of ['FORWARD -i wg0 -j ACCEPT', 'PREROUTING -t nat -j DNAT --to 192.0.2.2']) {
-    sh(`${clear}; ${oldForwarding}\niptables -A ${rule}`)
-    const [values, left = ''] = await undo()
-    t.alike([values, left.includes(dnat), left.includes('upswell')], ['1 0', true, false], rule)
-  }
-  sh(`${clear}; echo 1 > /proc/sys/net/ipv4/ip_forward; ${oldForwarding}`)
-  t.alike(await undo(), ['1 0', ''], 'the host was a router before')
 })

@@ -94,7 +94,7 @@ test('a release cannot lose the values of the last one by accident', async (t) =
   t.is((await draft('1.3.1', null, '--channel', 'staging')).exit, 0, 'another channel')
   t.is((await draft('1.3.2', null, '--force')).exit, 0)
   const { stdout } = await signers.run('a', 'review', 'file:1.3.2.req')
-  t.ok(stdout.includes('rate: 10, was 20') && stdout.includes('those before 0.34.0 keep'), stdout)
+  t.ok(stdout.includes('rate: 10, was 20') && stdout.includes('nodes use the defaults'), stdout)
   await publish('1.4.0', {})
 })
 

@@ -117,9 +117,9 @@ test('an unknown fleet is warned of a required version once', async (t) => {
     const { stdout } = await signers.run('a', 'release', 'file:build', '--alone', '-y')
     return stdout.includes(`Upswell ${daemon} or newer`)
   }
-  t.ok(await isWarned('1.0.0', '0.20.0'))
-  t.absent(await isWarned('1.1.0', '0.20.0'))
-  t.ok(await isWarned('1.2.0', '0.21.0'))
+  t.ok(await isWarned('1.0.0', '0.35.0'))
+  t.absent(await isWarned('1.1.0', '0.35.0'))
+  t.ok(await isWarned('1.2.0', '0.36.0'))
 })
 
 const hasOlder = (versions: readonly (string | undefined)[], sample = false) => {

@@ -5,7 +5,6 @@ import { join, relative } from 'node:path'
 import test from 'brittle'
 import { viewInput } from '../../../../lib/core/artifact/input-view.ts'
 import { packTree } from '../../../../lib/core/artifact/pack.ts'
-import { requiredVersion } from '../../../../lib/core/artifact/required-version.ts'
 import { unpackTree } from '../../../../lib/core/artifact/unpack.ts'
 import type { Bytes } from '../../../../lib/core/base/bytes.ts'
 import { errorMessage } from '../../../../lib/core/base/errors.ts'
@@ -47,22 +46,20 @@ test('a link leads to the same place after it is rewritten', async (t) => {
     ['chain', './deep', 'deep']
   ] as const
   const spec = Object.fromEntries(links.map(([path, link]) => [path, { link }]))
-  const { packed, into } = await install(await writeTree(folder, { ...base, ...spec }))
+  const { into } = await install(await writeTree(folder, { ...base, ...spec }))
   for (const [path, , expected] of links) {
     t.is(await disk.readLink(join(into, path)), expected)
     t.is(place(into, path), place(folder, path))
   }
-  t.is(requiredVersion(packed), null, 'older nodes accept all of them')
 })
 
-test('a link to the top of the tree needs newer nodes', async (t) => {
+test('a link can lead to the top of the tree', async (t) => {
   const folder = await writeTree(join(await t.tmp(), 'a'), {
     ...base,
     'd/e/top': { link: '../../' }
   })
-  const { packed, into } = await install(folder)
+  const { into } = await install(folder)
   t.is(await disk.readLink(join(into, 'd/e/top')), '../..')
-  t.is(requiredVersion(packed)?.version, '0.4.0')
 })
 
 test('a link that leads nowhere in the tree is refused with the reason', async (t) => {
@@ -95,7 +92,6 @@ test('an npm workspace runs after it is installed', { timeout: 120_000 }, async 
   const flags = ['--offline', '--no-audit', '--no-update-notifier', '--cache', join(top, 'cache')]
   const env = { PATH: process.env['PATH'], HOME: top }
   execFileSync('npm', ['install', ...flags], { cwd: folder, env, stdio: 'ignore' })
-  const { packed, into } = await install(folder)
+  const { into } = await install(folder)
   t.is(execFileSync(join(into, 'node_modules/.bin/a'), { encoding: 'utf8' }), 'from b\n')
-  t.is(requiredVersion(packed), null)
 })

@@ -1,7 +1,6 @@
 /** `image.json`, and the parts of `ota.json` that describe an image. */
 import test from 'brittle'
 import { fromChars, fromText, toText } from '../../../../lib/core/base/bytes.ts'
-import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 import {
   checkImageFiles,
   decodeImageMetadata,
@@ -109,10 +108,9 @@ test('the release holds exactly the listed files', (t) => {
 const image = { ota: 1, name: 'web', image: {}, state: { class: 'external' } }
 const settings = (fields: object) => imageSettings(decode({ ...image, ...fields }), config)
 
-test('an image needs no start command, and needs nodes of 0.7.0', (t) => {
+test('an image needs no start command', (t) => {
   const ota = decode(image)
   t.absent(isDataRelease(ota))
-  t.is(newestField(ota)?.version, '0.7.0')
   t.alike(imageSettings(ota, config), {
     entrypoint: ['/entry'],
     argv: ['/entry', 'serve'],
@@ -144,17 +142,6 @@ test("an isolated image asks for what goes beyond Docker's defaults", (t) => {
   const missing = (...allowed: string[]) => isolation && missingPermissions(isolation, allowed)
   t.alike(missing(), ['NET_ADMIN', '/dev/fuse', '/srv/a', '/srv/b:ro'])
   t.alike(missing('NET_ADMIN', '/dev/fuse', '/srv', '/srv/a:ro', '/srv/b'), ['/srv/a'])
-})
-
-test('whatever older nodes would reject needs 0.10.0', (t) => {
-  const newer = [
-    ...[true, false].map((isolated) => ({ image: { isolated } })),
-    { health: { timeout: 20 } },
-    ...['NODE_OPTIONS', 'HOME', 'PORT', 'LISTEN_ADDR', 'discovery.type'].map((name) => ({
-      env: { [name]: '1' }
-    }))
-  ]
-  for (const fields of newer) t.is(newestField(decode({ ...image, ...fields }))?.version, '0.10.0')
 })
 
 test('settings that cannot work are refused', (t) => {

@@ -6,7 +6,6 @@ import { nextDueMs } from '../../../../lib/core/records/ota-json/schedule.ts'
 import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { decodeAppFile, encodeAppFile } from '../../../../lib/host/launcher/app-file.ts'
 import { parseSpawnOrder } from '../../../../lib/host/launcher/requests.ts'
-import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 
 const start = ['job']
 const decode = (processes: object, more: object = {}) =>
@@ -35,7 +34,6 @@ test('a schedule runs on one server and in UTC, unless the file says otherwise',
     ]
   )
   t.alike(hookCommands(ota)[0], { name: 'process worker', run: start }, 'signers review it')
-  t.alike(newestField(ota), { version: '0.20.0', feature: 'processes' })
 })
 
 test('a daily run comes once on the days when the clocks change', (t) => {
@@ -111,7 +109,6 @@ test('a process can have a probe of each kind, which older nodes do not know', a
   t.alike(probeOf({ alive: 5 }), { tag: 'alive', aliveMs: 5_000 })
   const ota = probed({ command: ['ping'] })
   t.alike(hookCommands(ota)[1], { name: 'process worker health', run: ['ping'] })
-  t.is(newestField(ota)?.version, '0.23.0')
   for (const tcp of ['http', '0', '65536'])
     await t.exception(() => probed({ tcp }), /not a port number/)
   await t.exception(() => decode({ job: { start, schedule: '@daily', health: {} } }), /schedule/)

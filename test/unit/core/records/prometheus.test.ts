@@ -7,7 +7,6 @@ import {
   readingOf,
   scrape
 } from '../../../../lib/core/records/prometheus-text.ts'
-import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 
 function declare(metric: object, http = 'web:/metrics') {
   const listen = [{ name: 'web', default: '127.0.0.1:80' }]
@@ -81,9 +80,8 @@ function withMetrics(metrics: object, key = 'metrics') {
   return decodeOtaJson(Buffer.from(JSON.stringify(ota)))
 }
 
-test('a reading from a command needs no page, is reviewed, and is kept from older nodes', (t) => {
+test('a reading from a command needs no page, and is reviewed', (t) => {
   const ota = withMetrics({ read: { m: { counter: ['a', 'b'], per: ['c'] } } })
-  t.alike(newestField(ota), { version: '0.31.0', feature: 'a reading from a command' })
   t.alike(hookCommands(ota), [
     { name: 'metric m', run: ['a', 'b'] },
     { name: 'metric m', run: ['c'] }

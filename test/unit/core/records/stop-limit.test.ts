@@ -1,18 +1,14 @@
 import test from 'brittle'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
-import { groupSince } from '../../../../lib/core/records/frames/group.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
-import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 
 const program = { start: ['app'], state: { class: 'external' }, health: { probe: { alive: 5 } } }
 const decode = (handover: object, rest: object = program) =>
   decodeOtaJson(fromText(JSON.stringify({ ota: 1, name: 'app', handover, ...rest })))
 
-test('a limit is read, and keeps the release from older nodes', (t) => {
+test('a limit is read', (t) => {
   const ota = decode({ maxUnavailable: 2, groupBy: 'shard_id' })
   t.alike([ota.handover.maxUnavailable, ota.handover.groupBy], [2, 'shard_id'])
-  t.alike(newestField(ota), { version: groupSince, feature: 'handover.maxUnavailable' })
-  t.is(newestField(decode({})), null)
 })
 
 test('a service that has its own manager can have a limit', async (t) => {

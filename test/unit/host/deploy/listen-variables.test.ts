@@ -6,7 +6,6 @@ import { withLoopbackAddresses } from '../../../../lib/host/deploy/shadow/jail-l
 import { spawnOrder } from '../../../../lib/host/deploy/spec/environment.ts'
 import { specOfProcess } from '../../../../lib/host/deploy/spec/processes.ts'
 import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
-import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 
 const paths = { tree: '/tree', state: '/state', config: '/config', tmp: '/tmp', params: '/params' }
 const listen = [
@@ -58,9 +57,6 @@ test('a worker knows the addresses, and a shadow run gets them on its own loopba
 
 const reading = (word: string) => ({ metrics: { read: { height: { gauge: ['cli', word] } } } })
 
-test('a placeholder needs its entry, and keeps the release from older nodes', async (t) => {
+test('a placeholder needs its entry', async (t) => {
   await t.exception(() => otaOf(reading('${OTA_PORT_API}')), /no entry for.*OTA_PORT_API/)
-  t.is(newestField(otaOf(reading('${OTA_PORT_RPC}')))?.version, '0.32.0')
-  t.is(newestField(otaOf({ env: { A: '${OTA_HOST_RPC}' } }))?.version, '0.32.0')
-  t.is(newestField(otaOf({ start: ['sh', '-c', 'app $OTA_PORT_RPC'] })), null)
 })

@@ -14,8 +14,8 @@ test('a report ends with the version of its node', (t) => {
   t.ok(toHex(encodeStatusReport(makeReport({ version: '0.9.0' }))).endsWith('018305302e392e30'))
 })
 
-test('one warning names the nodes before 0.33.0, unless they are long gone', (t) => {
-  const fine = [node('a', '0.33.0'), node('b', '0.34.0'), node('gone', '0.9.0', 2 * DAY)]
+test('one warning names the nodes before 0.34.0, unless they are long gone', (t) => {
+  const fine = [node('a', '0.34.0'), node('b', '0.35.0'), node('gone', '0.9.0', 2 * DAY)]
   t.is(unsupportedNodesWarning(fine), null)
   const old = [node('e\u001b', 'junk'), node('d'), node('c', '0.32.0')]
   const warning = unsupportedNodesWarning([...fine, ...old]) ?? ''

@@ -2,7 +2,6 @@
 import test from 'brittle'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
 import { countLine } from '../../../../lib/cli/publish/output/nodes.ts'
-import { progressText } from '../../../../lib/cli/publish/variables/follow-change.ts'
 import { figure } from '../../../../lib/core/rollout/analysis/resources.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { findStepFacts } from '../../../../lib/publisher/fleet/awaited-evidence.ts'
@@ -27,15 +26,6 @@ test('a revoked node is neither counted nor said to lack a release', (t) => {
     lackingNodes(nodes, ['two']).map(({ name }) => name),
     ['web-2']
   )
-})
-
-test('a change of variables blames the version only of nodes that have answered', (t) => {
-  const progress = { state: 'waiting', applied: [], trying: [] } as const
-  t.is(
-    progressText(progress, { current: [], older: [] }),
-    'waiting for a node that runs the app to answer'
-  )
-  t.ok(progressText(progress, { current: [], older: ['web-1'] }).includes('before 0.15.0'))
 })
 
 test('a figure keeps its whole part, so a height that rises does not look stalled', (t) => {

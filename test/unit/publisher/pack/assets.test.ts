@@ -4,7 +4,6 @@ import type { Manifest } from '../../../../lib/core/artifact/manifest.ts'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { assetWarnings, withAssetPrefetch } from '../../../../lib/publisher/pack/asset-rollout.ts'
 import { compareManifests } from '../../../../lib/core/artifact/diff.ts'
-import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 import { reviewPlan } from '../../../../lib/publisher/review/plan-review.ts'
 import { suggestOtaJson } from '../../../../lib/publisher/suggest/suggest-ota-json.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
@@ -20,13 +19,12 @@ const treeOf = (...paths: string[]): Manifest => ({
   entries: paths.map((path) => ({ tag: 'file', path, exec: false, size: 1, hash: fromText(path) }))
 })
 
-test('assets are folders inside the release, and need nodes of 0.8.0', async (t) => {
+test('assets are folders inside the release', async (t) => {
   const ota = otaOf({ assets: { 'http:/a/b/': './c/', '/': 'd' } })
   t.alike(ota.assets, [
     { listen: 'http', url: '/a/b', folder: 'c' },
     { listen: 'http', url: '', folder: 'd' }
   ])
-  t.alike(newestField(ota), { version: '0.8.0', feature: 'assets' })
   for (const folder of ['', '.', './', '..', 'a/../..', '/etc', 'a//b', 'a/*', 'a\\b'])
     await t.exception(() => otaOf({ assets: { '/a': folder } }), /not a folder inside/)
   for (const url of ['', 'a', 'http:', '/a/../b', '/a?b', 'https://a.test/b'])

@@ -3,7 +3,6 @@ import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { defaultStopTarget } from '../../../../lib/core/records/ota-json/stop-target.ts'
 import { commandWarnings } from '../../../../lib/publisher/pack/command-warnings.ts'
-import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 
 const web = {
   listen: [{ name: 'http', default: '127.0.0.1:80' }],
@@ -17,7 +16,6 @@ const decode = (more: object) =>
   )
 const warnings = (more: object): string => commandWarnings(decode(more)).join('\n')
 const verify = (...run: string[]): object => ({ ...web, verify: { run } })
-const since = (more: object) => newestField(decode(more))?.version
 
 test('shell syntax outside a shell is pointed out', (t) => {
   t.is(
@@ -33,9 +31,8 @@ test('shell syntax outside a shell is pointed out', (t) => {
   t.is(warnings(verify('check', '127.0.0.1:${PORT}', 'a|b', '^ok$', '$5')), '')
 })
 
-test("curl's format words are text, for nodes that know that", async (t) => {
-  t.is(since(verify('curl', '-w', '%{http_code}')), '0.25.0')
-  t.is(since(verify('curl', '-w', '%{tmp}')), '0.22.0', 'a path is still filled in')
+test("curl's format words are text", async (t) => {
+  t.is(decode(verify('curl', '-w', '%{http_code}')).verify?.run[2], '%{http_code}')
   await t.exception(() => decode(verify('curl', '{http_code}')), /unknown placeholder/)
 })
 
@@ -82,8 +79,6 @@ test('a worker whose job could be cut short is pointed out', (t) => {
 
 test('stop.target and timeout need newer nodes, and are refused where they cannot work', async (t) => {
   const job = { start: ['job'], timeout: 60 }
-  t.is(since({ stop: { target: 'process' } }), '0.25.0')
-  t.is(since({ processes: { job: { ...job, schedule: '@daily' } } }), '0.25.0')
   await t.exception(() => decode({ processes: { job } }), /requires "schedule"/)
   await t.exception(() => decode({ image: {}, stop: { target: 'group' } }), /cannot be "group"/)
 })

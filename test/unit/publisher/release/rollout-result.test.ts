@@ -240,8 +240,7 @@ test('a completed rollout is no success while an online member has yet to decide
       reason: reasonOf('TAKE_BACK_FAILED'),
       faults: suspects
     },
-    'has just lost its app': { release: id, faults: { app: { health: 'failing', forMs: 0 } } },
-    'is an older library': { kind: 'library', state: 'held', reason: reasonOf('hold') }
+    'has just lost its app': { release: id, faults: { app: { health: 'failing', forMs: 0 } } }
   }
   const success = rolloutVerdict(release, completedWith({}), 'completed')!
   t.is(success.code, null)

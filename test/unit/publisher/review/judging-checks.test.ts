@@ -3,7 +3,6 @@ import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { withWorkChecks } from '../../../../lib/core/records/authority/pace-extension.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 import { describeDelays, describeJudging } from '../../../../lib/publisher/review/judging-checks.ts'
 
 const listen = [{ name: 'api', default: '127.0.0.1:80' }]
@@ -62,13 +61,6 @@ test("the review says when the plan's estimate is too short", (t) => {
   )
   t.is(delays(both, broken), '')
   t.is(delays({ metrics: reading({ bad: 'down', per: 'b' }) }), '')
-})
-
-test('only the new keys keep a release from older nodes', (t) => {
-  t.is(newestField(decode({ 'x-upswell-metrics': reading({}) })), null)
-  t.is(newestField(decode({ verify: { run: ['a'] } }))?.version, '0.22.0')
-  t.alike(newestField(decode({ metrics: reading({}) })), { version: '0.30.0', feature: 'metrics' })
-  t.alike(newestField(decode({ verify: { peer } })), { version: '0.30.0', feature: 'verify.peer' })
 })
 
 test('mistakes in these keys are named', async (t) => {

@@ -3,7 +3,6 @@ import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../../../../lib/core/base/bytes.ts'
 import { noop } from '../../../../../lib/core/base/noop.ts'
 import { MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
-import { isVerdict } from '../../../../../lib/core/evidence/durable-records.ts'
 import { Pool } from '../../../../../lib/core/evidence/pool.ts'
 import { withLastingHold } from '../../../../../lib/core/records/authority/pace-extension.ts'
 import { encodeEvidence, sealEvidence } from '../../../../../lib/core/records/evidence/envelope.ts'
@@ -65,14 +64,6 @@ test('a new node starts the completed release, even if only a restarted seeder i
   t.alike(firstInstall(fleet, storedPool(fleet)), second)
   fleet.release(3, compilePlan('fast', { nodes: 3 }), { fixes: second })
   t.alike(firstInstall(fleet), second, 'also while its successor rolls out')
-})
-
-test('the reports of older nodes, which sign no verdicts, show a completion too', (t) => {
-  const { fleet, second } = rollOut('good')
-  const pool = new Pool(fleet.trustState, { verify: () => true })
-  const records = fleet.pool.sets().flatMap(({ members }) => members.map(({ wire }) => wire))
-  for (const wire of records) if (!isVerdict(wire)) pool.offer(wire, fleet.nowMs)
-  t.alike(firstInstall(fleet, pool), second)
 })
 
 test('S61 one forged verdict does not put a blocked release in service', (t) => {
