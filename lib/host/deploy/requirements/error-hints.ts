@@ -71,8 +71,11 @@ function addressIn(line: string): { readonly host: string; readonly port: number
   return { host, port: port === undefined ? null : Number(port) }
 }
 
-/** A path directly before the error text, as shells and Go print it, or else a quoted one. */
+/** A path directly before the error text, as shells and Go print it, that of a socket, or else a quoted one. */
 function pathIn(line: string): string | null {
   const bare = /(?:^|\s)(\/[^\s:'"]+):? \(?(?:no s|permission|read-only|directory non)/i.exec(line)
-  return bare?.[1] ?? /'(\/[^']*)'/.exec(line)?.[1] ?? /"(\/[^"]*)"/.exec(line)?.[1] ?? null
+  const socket = /\bconnect E[A-Z]+ (\/\S+)/.exec(line)
+  return (
+    (bare ?? socket)?.[1] ?? /'(\/[^']*)'/.exec(line)?.[1] ?? /"(\/[^"]*)"/.exec(line)?.[1] ?? null
+  )
 }

@@ -115,6 +115,7 @@ class AppObserver {
     const startedMs = this.#clock.steadyMs()
     const stop = this.#measure()
     try {
+      if (this.#job.isCommand) return await this.#awaitCommand(startedMs)
       const observed = await this.#observe(startedMs, channel)
       // Probes may have failed only because the app had exited.
       const outcome = this.#plannedOutcome ?? observed
@@ -127,6 +128,16 @@ class AppObserver {
       if (child.pid !== undefined) signalGroup(child.pid, 'SIGKILL')
       await closeOutput(started)
     }
+  }
+
+  /** A command that needs a service cannot succeed here, however long it retries. */
+  async #awaitCommand(startedMs: number): Promise<Outcome> {
+    while (this.#earlyOutcome === null) {
+      const isLate = this.#clock.steadyMs() - startedMs >= this.#job.startTimeoutMs
+      if (isLate || failedConnections() > 0) return unavailable('the command did not finish')
+      await this.#pause(pollMs)
+    }
+    return this.#earlyOutcome
   }
 
   #withListenNote(outcome: Outcome, pid: number | undefined): Outcome {
@@ -186,6 +197,7 @@ class AppObserver {
     )
     const startedMs = this.#clock.steadyMs()
     child.once('exit', (code, signal) => {
+      if (this.#job.isCommand && code === 0) return this.#end(passed)
       const isClean = isCleanExit(code, this.#clock.steadyMs() - startedMs)
       if (isClean && this.#readyMs !== null) return this.#onPlannedExit()
       const how = signal === null ? `exited with code ${code}` : `was killed by ${signal}`

@@ -11,10 +11,12 @@ import { resolverAddress } from '../../sandbox/egress/resolver.ts'
 import { listeningSockets, socketsMax } from '../../sandbox/egress/unix-sockets.ts'
 import type { Decoy, EgressMonitorOptions } from '../../sandbox/egress/monitor.ts'
 import { readProc } from '../../system/proc.ts'
+import type { Hook } from '../../../core/records/ota-json/types.ts'
 import type { Installation } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import type { ShadowJob } from './messages.ts'
 import type { Owner } from '../home/walk.ts'
+import { defaultPassOptions } from '../../launcher/start-process.ts'
 import { expandEnv } from '../../launcher/ports.ts'
 import { isWithin } from '../../../core/records/build-recipe.ts'
 
@@ -54,6 +56,8 @@ export interface Staging {
   readonly scratch: string
   /** Null disables egress monitoring. */
   readonly watch: EgressMonitorOptions['how'] | null
+  /** Runs instead of the app. */
+  readonly command?: Hook
   /** Whether the upgrade goes on without a result. */
   readonly isOptional?: boolean
 }
@@ -114,7 +118,7 @@ function processJob(staging: Staging, path: string, decoys: readonly Decoy[]): S
   const readOnly: Readonly<Record<string, string>> =
     staging.state.tag === 'live' ? { OTA_STATE_RO: '1' } : {}
   const command = {
-    argv: spec.argv.map(fill),
+    argv: (staging.command?.run ?? spec.argv).map(fill),
     env: { ...env, PATH: path, ...expandEnv(spec.env, fill, spec.literalEnv), ...readOnly },
     cwd: jailPaths.tree
   }
@@ -127,7 +131,7 @@ interface ShadowCommand extends Pick<ShadowJob, 'argv' | 'env' | 'cwd'> {
 }
 
 export function observerJob(
-  { app: { spec, gen }, watch, isOptional = false }: Staging,
+  { app: { spec, gen }, watch, isOptional = false, command }: Staging,
   { argv, env, cwd, fill }: ShadowCommand,
   decoys: readonly Decoy[]
 ): ShadowJob {
@@ -157,7 +161,13 @@ export function observerJob(
     badForMs: spec.badForMs,
     windowMs: spec.shadow.windowMs,
     stop: { signal: spec.signal, graceMs: spec.stopTimeoutMs + spec.lingerMs + signalSlackMs },
-    limits: spec.limits
+    limits: spec.limits,
+    ...(command && {
+      isCommand: true,
+      listen: [],
+      pass: defaultPassOptions,
+      startTimeoutMs: command.timeoutMs
+    })
   }
 }
 

@@ -31,6 +31,8 @@ export interface ShadowJob {
   readonly probes: readonly Probe[]
   readonly shadowProbe: Argv | null
   readonly startTimeoutMs: number
+  /** `argv` is a command that must exit with 0 within `startTimeoutMs`, and not the app. */
+  readonly isCommand?: true
   /** Whether to give up early on an app that waits for a service outside the jail. */
   readonly isOptional?: boolean
   readonly intervalMs: number

@@ -1,15 +1,17 @@
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { isDeepStrictEqual } from 'node:util'
+import { noop } from '../../../core/base/noop.ts'
 import { isOtaError, attempt } from '../../../core/base/errors.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
+import { lacksModule } from '../../launcher/measure/missing-service.ts'
 import { lacksMemory } from '../requirements/memory-check.ts'
 import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
 import { onDisk } from '../../system/system-errors.ts'
 import { chownForJail } from '../../sandbox/jail/spawn.ts'
-import type { OtaJson } from '../../../core/records/ota-json/types.ts'
+import type { Hook } from '../../../core/records/ota-json/types.ts'
 import { createDecoyState } from './decoy-state.ts'
-import { evaluateShadow, type ShadowVerdict } from './verdict.ts'
+import { copyHiddenData, hasHiddenData, type DataCopy } from './hidden-data.ts'
+import { evaluateShadow, needsService, triedToConnect, type ShadowVerdict } from './verdict.ts'
 import { readShadowReport } from './report.ts'
 import { skippedShadow, type JailRunResult } from './jail-run.ts'
 import type { Staging } from './jail-layout.ts'
@@ -29,7 +31,24 @@ export interface ShadowResult {
 
 type ShadowCommand = Extract<Command, { tag: 'shadow' }>
 
-/** Runs a release in the jail and, if it fails there, the running version as a baseline. */
+interface RunOptions {
+  readonly onReady?: () => void
+  readonly data?: DataCopy | null
+  /** It runs before the app, on the same folders. Its failure is the result, unless `isOptional`. */
+  readonly command?: (Hook & { readonly isOptional: boolean }) | undefined
+}
+
+interface Repetition {
+  readonly windowMs: number
+  readonly writable: boolean
+  /** With the release command, and with copies of all the app's data. */
+  readonly isComplete: boolean
+}
+
+/**
+ * Runs a release in the jail. If it fails there, the node repeats the run with what the first one
+ * lacked, and then tries the running version as a baseline.
+ */
 export class ShadowRunner {
   readonly #deps: PreInstallOptions
   readonly #command: ShadowCommand
@@ -44,7 +63,8 @@ export class ShadowRunner {
   /** The result is meaningless if the signal was aborted. */
   async evaluate(snapshot: PreparedState | null): Promise<ShadowResult> {
     const { clock, disk, home, sandboxOf } = this.#deps
-    const { release, from, shadow, egress } = this.#command
+    const { op, release, from, shadow, egress } = this.#command
+    const onReady = (): void => this.#deps.onEvent({ tag: 'shadow-ready', op })
     const spec = await readRunSpec(disk, home.runSpec(release))
     const ota = await readOtaJson(disk, home.tree(release))
     const before = from === null ? null : await readShadowReport(disk, home.path, from.release)
@@ -52,13 +72,13 @@ export class ShadowRunner {
     let prepared = snapshot
     let end = lacksMemory(before?.meters.rssBytes ?? 0)
       ? skippedShadow('free memory is below 1.5 times what the previous version used')
-      : await this.#run(spec, prepared, 'candidate')
+      : await this.#run(spec, prepared, { onReady })
     if (end.answer === 'fail' && end.written.length === 0 && prepared?.state.tag === 'live') {
       const copy = await this.#freshState(release, true)
       // An app cannot be tested on a copy that lacks its corestore.
       if (copy?.facts.excluded.length === 0) {
         prepared = copy
-        end = await this.#run(spec, copy, 'candidate')
+        end = await this.#run(spec, copy, { onReady })
       }
     }
     const app = installationOf(this.#deps, spec, from?.gen)
@@ -72,26 +92,39 @@ export class ShadowRunner {
       isFirstInstall: from === null,
       before: before?.seen?.destinations ?? [],
       readOnly: prepared?.state.tag === 'live',
-      lacking: await this.#lacking(ota),
       hidden: (await sandboxOf(spec)?.hiddenDependency?.(app, end)) ?? null
     }
-    const verdict = evaluateShadow(end, rules)
+    const windowMs = Math.min(spec.shadow.windowMs, Math.ceil(2 * (clock.steadyMs() - startMs)))
+    const isComplete =
+      evaluateShadow(end, rules).shadow === 'fail' &&
+      end.written.length === 0 &&
+      end.reason !== 'over-limit' &&
+      (ota.release !== undefined || (await hasHiddenData(this.#deps, { release, ota, from })))
+    const how = { windowMs, writable: !rules.readOnly, isComplete }
+    const lacking = isComplete ? await this.#findExcuse(spec, how) : null
+    const verdict = evaluateShadow(end, { ...rules, lacking })
     const isClean = verdict.reason === null && verdict.egress !== 'fail'
     if (isClean || from === null) return { end, verdict, prepared }
-    const windowMs = Math.min(spec.shadow.windowMs, Math.ceil(2 * (clock.steadyMs() - startMs)))
-    const baseline = await this.#baseline(from.release, windowMs, !rules.readOnly)
-    return { end, verdict: evaluateShadow(end, { ...rules, baseline }), prepared }
+    this.#deps.log('shadow-baseline', { op, release: from.release })
+    const baseline = (await this.#repeat(from.release, how)).end
+    return { end, verdict: evaluateShadow(end, { ...rules, lacking, baseline }), prepared }
   }
 
-  async #lacking({ release, persist }: OtaJson): Promise<string | null> {
-    const { disk, home } = this.#deps
-    const { from } = this.#command
-    if (release !== undefined) return 'the release command does not run in the jail'
-    if (persist === undefined) return null
-    const before = from === null ? null : await readOtaJson(disk, home.tree(from.release))
-    return isDeepStrictEqual(persist, before?.persist)
+  /** Null if the release also fails after its release command, and with the app's data. */
+  async #findExcuse(spec: RunSpec, how: Repetition): Promise<string | null> {
+    const { log, sandboxOf } = this.#deps
+    const { op, release, from } = this.#command
+    log('shadow-repeated', { op, release })
+    const { end, hasData } = await this.#repeat(release, how)
+    if (end.answer === 'pass') return 'the app needs its release command or its data to start'
+    if (end.answer === 'unavailable') return end.why
+    if (triedToConnect(end)) return needsService
+    const app = installationOf(this.#deps, spec, from?.gen)
+    const hidden = (await sandboxOf(spec)?.hiddenDependency?.(app, end)) ?? null
+    if (hidden !== null) return `the app needs ${hidden}, which the jail does not provide`
+    return hasData || lacksModule(end.output)
       ? null
-      : 'persistent paths are empty in the jail'
+      : "the app's data cannot be copied into the jail"
   }
 
   /** Empty stand-ins for the release's persistent paths; null if it has none. */
@@ -119,16 +152,27 @@ export class ShadowRunner {
     return mounts
   }
 
-  /** Observes the running version on its own state; the window must cover the candidate's run. */
-  async #baseline(release: string, windowMs: number, writable: boolean): Promise<JailRunResult> {
-    const { disk, home, log } = this.#deps
-    log('shadow-baseline', { op: this.#command.op, release })
-    const end = await attempt(async () => {
+  /** Runs a version on fresh copies. The window must cover the candidate's first run. */
+  async #repeat(
+    release: string,
+    { windowMs, writable, isComplete }: Repetition
+  ): Promise<{ readonly end: JailRunResult; readonly hasData: boolean }> {
+    const { disk, home } = this.#deps
+    const { op, from } = this.#command
+    const result = await attempt(async () => {
       const spec = await readRunSpec(disk, home.runSpec(release))
+      const ota = await readOtaJson(disk, home.tree(release))
       const state = await this.#freshState(release, writable)
-      return await this.#run({ ...spec, shadow: { ...spec.shadow, windowMs } }, state, 'baseline')
+      const data =
+        isComplete && state !== null
+          ? await copyHiddenData(this.#deps, { release, ota, from }, home.snapshots(op))
+          : null
+      const isOptional = release !== this.#command.release
+      const command = isComplete ? ota.release && { ...ota.release, isOptional } : undefined
+      const shortened = { ...spec, shadow: { ...spec.shadow, windowMs } }
+      return { end: await this.#run(shortened, state, { data, command }), hasData: data !== null }
     })
-    return isOtaError(end) ? skippedShadow(end.message) : end
+    return isOtaError(result) ? { end: skippedShadow(result.message), hasData: false } : result
   }
 
   /** Replaces all copies of this operation, so that a second run needs no more disk space. */
@@ -144,9 +188,9 @@ export class ShadowRunner {
   async #run(
     spec: RunSpec,
     prepared: PreparedState | null,
-    role: 'candidate' | 'baseline'
+    { onReady = noop, data = null, command }: RunOptions
   ): Promise<JailRunResult> {
-    const { disk, home, log, jail, watches, slackMs, onEvent } = this.#deps
+    const { disk, home, log, jail, watches, slackMs } = this.#deps
     const { op, from, shadow, egress } = this.#command
     const sandbox = this.#deps.sandboxOf(spec)
     if (sandbox === undefined) return skippedShadow('it has no program')
@@ -165,18 +209,21 @@ export class ShadowRunner {
     const staging: Staging = {
       app: installationOf(this.#deps, spec, gen),
       config: await this.#config(places.config, folder, found.jail.path),
-      state: prepared.state,
-      persist: await this.#persist(places.tree, folder),
-      writable: await this.#writable(places.tree, folder),
+      state: data?.state ? { tag: 'folder', path: data.state } : prepared.state,
+      persist: data?.persist ?? (await this.#persist(places.tree, folder)),
+      writable: [...(data?.mounts ?? []), ...(await this.#writable(places.tree, folder))],
       decoy,
       scratch: join(folder, 'stage'),
       isOptional: shadow !== 'require' && egress !== 'require',
       watch: egress === 'off' ? null : await watches(found.jail)
     }
-    const onReady = (): void => {
-      if (role === 'candidate') onEvent({ tag: 'shadow-ready', op })
-    }
     const options = { log, signal: this.#signal, slackMs, onReady }
+    if (command !== undefined) {
+      const end = await sandbox.runShadow(found.jail, { ...staging, command }, options)
+      const hasSucceeded = end.answer === 'pass' && !triedToConnect(end) && end.written.length === 0
+      if (!hasSucceeded && !command.isOptional)
+        return skippedShadow('the release command does not succeed in the jail')
+    }
     return await sandbox.runShadow(found.jail, staging, options)
   }
 

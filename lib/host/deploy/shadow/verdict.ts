@@ -39,13 +39,13 @@ export interface ShadowRules {
   readonly readOnly?: boolean
   /** A file or program of the host that the app missed, because the jail hides it. */
   readonly hidden?: string | null
-  /** What the release has on the host and the jail leaves out, unlike for the running version. */
+  /** Why a second run, with the release command and the app's data, has not confirmed the failure. */
   readonly lacking?: string | null
   /** The running version in the same jail, if it was tried. */
   readonly baseline?: JailRunResult
 }
 
-const needsService = 'the app has a dependency outside the jail, such as its database'
+export const needsService = 'the app has a dependency outside the jail, such as its database'
 
 /**
  * Derives the shadow and egress verdicts. A write to the live state outranks undeclared
@@ -116,10 +116,15 @@ function whyInconclusive(end: JailRunResult, rules: ShadowRules): string | null 
   return readOnly === true ? 'the state was read-only and could not be copied' : null
 }
 
-function triedToConnect({ refused = 0, seen }: JailRunResult): boolean {
+/** The app needs none of these, although libc asks them for names and users, and logs to them. */
+const systemSockets = /\/(?:nscd|sss|systemd|avahi-daemon)\/|^\/dev\/log$/
+
+export function triedToConnect({ refused = 0, seen }: JailRunResult): boolean {
   if (refused > 0 || (seen?.how === 'count' && seen.packets > 0)) return true
-  // libc looks up the host's own name and asks local daemons without the app needing either.
-  return seen?.destinations.some(({ proto }) => proto === 'tcp' || proto === 'udp') ?? false
+  // libc also looks up the host's own name.
+  return (seen?.destinations ?? []).some(({ proto, host }) =>
+    proto === 'unix' ? !systemSockets.test(host) : proto === 'tcp' || proto === 'udp'
+  )
 }
 
 function evaluateNetwork(

@@ -83,6 +83,13 @@ export function lastErrorOf(output: string): ReleaseCommandFacts['lastError'] {
   return kindOf(lastErrorText(output))
 }
 
+/** Whether the last error says that code is missing, which no data of the app can change. */
+export function lacksModule(output: string): boolean {
+  return /\b(?:ModuleNotFound|Load)Error\b|Cannot find (?:module|package) '(?!\/)/.test(
+    lastErrorText(output)
+  )
+}
+
 /**
  * Whether an app's output says that another service, such as a database, cannot be reached. An app
  * can log that and exit with another error, so any line counts, unless the service has answered last.

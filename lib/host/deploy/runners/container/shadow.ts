@@ -64,7 +64,7 @@ async function shadowJob(staging: Staging): Promise<ContainerShadowJob> {
   const spec = withLoopbackAddresses(app.spec)
   const env = containerEnvironment({ ...app, spec })
   const command = {
-    argv: argv.map(addressExpander(spec)),
+    argv: staging.command?.run.map(containerExpander(spec)) ?? argv.map(addressExpander(spec)),
     env,
     cwd: '/',
     fill: containerExpander(spec)
