@@ -34,7 +34,7 @@ async function playAll(t: TestContext, seeds: readonly number[]): Promise<Readon
 
 test('in a fixed sample of histories, only members read', { timeout: 3 * timeout }, async (t) => {
   const reached = await playAll(t, firstSeeds(1, [1, 2, 3]))
-  if (playsAllSeeds) t.is(reached.size, 13, [...reached].join(', '))
+  if (playsAllSeeds) t.is(reached.size, 14, [...reached].join(', '))
 })
 
 if (!isSample) {

@@ -2,7 +2,9 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
 import { decodeInviteFile } from '../../lib/core/records/signer-exchange.ts'
-import { deriveSlotKeys } from '../../lib/core/trust/private/key-tree.ts'
+import { limitToChannel } from '../../lib/core/trust/private/channel-boxes.ts'
+import { currentGroup } from '../../lib/core/trust/private/current-group.ts'
+import { decodeSlotKeys, deriveSlotKeys, encodeSlotKeys } from '../../lib/core/trust/private/key-tree.ts'
 import { openValues } from '../../lib/core/trust/private/variable-values.ts'
 import type { TrustState } from '../../lib/core/trust/state/trust-state.ts'
 import { channelChanges } from '../../lib/core/trust/state/variable-changes.ts'
@@ -90,13 +92,38 @@ test('an invite for staging reads no value of production, not even an earlier on
   await run('invite', '-o', 'file:later.invite')
   await run('revoke', 'file:first.invite:1', '--alone')
   const { stdout } = await set('OTHER', 'more', '-o', team.file('3.req'))
-  t.ok(/readable by: me; every node of 2 invites/.test(stdout))
+  t.ok(/readable by: me; the holders of 2 invites .*, and their nodes on stable/.test(stdout))
   t.ok(/not readable by: the nodes of 1 invite/.test(stdout))
   t.alike(await read('staging.invite', 0), [null, null])
   t.alike(await read('staging.invite', 0, 'staging'), ['staging'])
   t.alike(await read('later.invite', 0), ['production', 'more'])
   const { stderr } = await run('revoke', 'file:staging.invite:2', '--alone')
   t.alike(stderr.match(/rotate .* with/g), ['rotate TOKEN with'])
+})
+
+test('a node keeps only the keys of its channel, and reads it after any rekey', async (t) => {
+  const { run, set, state, keysOf, team } = await found(t)
+  await run('invite', '--slots', '65535', '-o', 'file:large.invite')
+  await run('invite', '-o', 'file:single.invite')
+  await run('invite', '--env', 'stable', '--env', 'staging', '-o', 'file:both.invite')
+  const before = await state()
+  const slots = [['first.invite', 0], ['large.invite', 7], ['large.invite', 65_534], ['single.invite', 0], ['both.invite', 0]] as const
+  const stored = slots.map(([invite, slot]) =>
+    encodeSlotKeys(limitToChannel(before, keysOf(invite, slot), 'staging')!)
+  )
+  await set('TOKEN', 'production', '-o', team.file('1.req'))
+  await set('TOKEN', 'first', '--channel', 'staging', '-o', team.file('2.req'))
+  for (const slot of [1, 2, 3]) await run('revoke', `file:first.invite:${slot}`, '--alone')
+  await set('OTHER', 'later', '--channel', 'staging', '-o', team.file('3.req'))
+  const after = await state()
+  t.is(currentGroup(after).tag, 'usable')
+  for (const [index, bytes] of stored.entries()) {
+    const read = (channel: string) =>
+      channelChanges(after, channel).changes.map(
+        ({ body }) => openValues(after, body, decodeSlotKeys(bytes)!)?.[0] ?? null
+      )
+    t.alike([read('staging'), read('stable')], [['first', 'later'], [null]], slots[index]!.join(':'))
+  }
 })
 
 test('sealed values cannot be moved to another name or channel', async (t) => {

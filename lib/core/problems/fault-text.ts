@@ -33,7 +33,7 @@ const variablesTexts = new Map([
   ['restart', 'the app gets the current values only after a restart of the service'],
   [
     'unreadable',
-    'this node cannot decrypt them: it is revoked, or its invite is for another channel'
+    'this node cannot decrypt them: it is revoked, or has joined for another channel and needs an invite again'
   ],
   ['incomplete', 'a change is missing, or no current signer has signed it'],
   ['lapsed', 'a removed signer set a value that new nodes cannot get; import all variables again']

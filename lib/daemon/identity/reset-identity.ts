@@ -12,10 +12,11 @@ import type { InviteFile } from '../../core/records/signer-exchange.ts'
 import { openKeyPair } from '../../net/replica/identity.ts'
 import { readHomeNetwork } from '../../net/offline/read-trust-state.ts'
 import { checkInvite, claimSlot } from '../../core/trust/invites.ts'
+import { deriveSlotKeys } from '../../core/trust/private/key-tree.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import { keyPath, readMembership, saveKeyBackup } from './key-backup.ts'
 import { configuredInvite } from './open-identity.ts'
-import { openSlotKeys } from '../../net/replica/slot-keys.ts'
+import { writeSlotKeys } from '../../net/replica/slot-keys.ts'
 
 interface Ports {
   readonly clock: Clock
@@ -156,7 +157,7 @@ async function enrol(
       slot: claim.slot,
       nowMs: clock.wallMs()
     })
-    await openSlotKeys(disk, join(home, 'daemon', 'keys'), membership, claim.invite)
+    await writeSlotKeys(disk, join(home, 'daemon', 'keys'), deriveSlotKeys(claim.invite, claim.slot))
     await disk.writeDurable(keyPath(home, 'membership'), fromText(`${toZ32(membership)}\n`))
   }
   await saveKeyBackup(disk, home)

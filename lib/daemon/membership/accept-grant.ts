@@ -6,6 +6,7 @@ import { toZ32 } from '../../core/trust/z32.ts'
 import { writeSlotKeys } from '../../net/replica/slot-keys.ts'
 import type { DaemonContext } from '../context/context.ts'
 import { keyPath, readMembership, saveKeyBackup } from '../identity/key-backup.ts'
+import { keyWrites } from './channel-keys.ts'
 
 /** `renewMembership` then finds the new files and restarts the daemon. A refusal changes nothing. */
 export async function acceptGrant(
@@ -20,7 +21,9 @@ export async function acceptGrant(
     nowMs: clock.wallMs()
   })
   if (own !== null && equal(own.wire, membership.wire)) return
+  await keyWrites.run(async () => {
   await writeSlotKeys(disk, join(home, 'daemon', 'keys'), slotKeys)
   await disk.writeDurable(keyPath(home, 'membership'), fromText(`${toZ32(membership.wire)}\n`))
   await saveKeyBackup(disk, home)
+})
 }

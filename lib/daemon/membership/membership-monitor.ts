@@ -10,6 +10,7 @@ import { configuredInvite } from '../identity/open-identity.ts'
 import { readOrNull } from '../../host/system/files.ts'
 import { openSlotKeys } from '../../net/replica/slot-keys.ts'
 import { revokedAtMs } from '../../core/trust/revocations.ts'
+import { keyWrites } from './channel-keys.ts'
 
 /**
  * Replaces a certificate that does not count, as long as the invite file is there: one for a random
@@ -58,9 +59,11 @@ async function renew(context: DaemonContext, own: Membership): Promise<boolean> 
   // The earlier date keeps the node's right to report on releases published since.
   const claim = { pair: identity.pair, slot, nowMs: Math.min(nowMs, certificate.issuedMs) }
   const membership = claimSlot(file, random, claim)
+  await keyWrites.run(async () => {
   await openSlotKeys(disk, join(home, 'daemon', 'keys'), membership, file)
   await disk.writeDurable(keyPath(home, 'membership'), fromText(`${toZ32(membership)}\n`))
   await saveKeyBackup(disk, home)
+})
   const why = isMisdated
     ? 'its certificate was dated in the future'
     : `slot ${certificate.slot} is claimed by another node or revoked`

@@ -18,6 +18,7 @@ import { openNode } from '../assembly/open-node.ts'
 import type { LocalApp } from '../../host/deploy/spec/runspec.ts'
 import type { WorkingSettings } from './working-settings.ts'
 import { waitForAddress } from './late-address.ts'
+import { checkChannelKeys, limitChannelKeys } from '../membership/channel-keys.ts'
 import { renewMembership } from '../membership/membership-monitor.ts'
 
 const checkIntervalMs = 10 * SECOND
@@ -45,6 +46,7 @@ export async function runDaemon(
   const { log, signal, rest } = options
   const context = await openOrWaitForDisk(home, config, log, signal)
   if (context === null) return
+  await checkChannelKeys(context)
   const fatal = new AbortController()
   // The launcher starts the daemon again, and the app keeps running.
   const restart = new AbortController()
@@ -73,6 +75,7 @@ export async function runDaemon(
       self: async () => await selfUpdate.view()
     })
     state.isOpen = true
+    own(limitChannelKeys(context))
     own(backUpStatements(context, statementBackupPath(home)))
     const isClockConfirmed = async (): Promise<boolean> => {
       const { peers, alarms } = await node.status()

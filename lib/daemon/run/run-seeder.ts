@@ -16,6 +16,7 @@ import {
   type DaemonContext,
   withResources
 } from '../context/context.ts'
+import { limitChannelKeys } from '../membership/channel-keys.ts'
 import { privateReleaseOf } from '../../core/trust/private/release-keys.ts'
 import { releasesToSeed } from '../../core/rollout/outcome/in-service.ts'
 import { connectReplica, openReplica } from '../../net/replica/replication.ts'
@@ -51,6 +52,7 @@ export async function runSeeder(
         createNodeNetwork(context, { running: () => null, retriesPorts, isSeeder: true })
     }
     const { evidence, store, gossip } = await openReplica(context, options, own)
+    own(limitChannelKeys(context))
     const downloader = own(new ReleaseDownloader(context, store))
     const onChange = (): void => void evidence.write().catch(inBackground)
     await connectReplica({ ...context, store, gossip }, { onChange }, own)

@@ -25,7 +25,8 @@ export async function readSlotKeys(disk: Disk, folder: string): Promise<SlotKeys
 
 /**
  * Derives and stores the keys of the member's slot if they are missing and `file` is its invite.
- * This is done in every network, which may become private after the invite file is gone.
+ * This is done in every network, which may become private after the invite file is gone. With the
+ * file, the result is not limited to a channel, even if the stored keys are.
  */
 export async function openSlotKeys(
   disk: Disk,
@@ -35,16 +36,15 @@ export async function openSlotKeys(
 ): Promise<SlotKeys | null> {
   const { invite, slot } = decodeMembership(membership).certificate
   const stored = await readSlotKeys(disk, folder)
-  if (stored?.slot === slot && equal(stored.invite, invite)) return stored
+  const isOwn = stored?.slot === slot && equal(stored.invite, invite)
+  if (isOwn && !('channel' in stored)) return stored
   if (file === null || !equal(file.invite.invite, invite) || findInviteError(file) !== null)
     return stored
   const keys = deriveSlotKeys(file, slot)
-  await writeSlotKeys(disk, folder, keys)
+  if (!isOwn) await writeSlotKeys(disk, folder, keys)
   return keys
 }
 
 export async function writeSlotKeys(disk: Disk, folder: string, keys: SlotKeys): Promise<void> {
-  const path = `${folder}/slot-keys`
-  await disk.remove(path)
-  await disk.create(path, fromText(`${toZ32(encodeSlotKeys(keys))}\n`), 0o600)
+  await disk.writeDurable(`${folder}/slot-keys`, fromText(`${toZ32(encodeSlotKeys(keys))}\n`))
 }

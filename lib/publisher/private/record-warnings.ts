@@ -10,6 +10,7 @@ import {
 import { exposedInvites } from '../../core/trust/private/exposed-invites.ts'
 import { heldRecords } from '../../core/trust/private/held-records.ts'
 import { cover } from '../../core/trust/private/key-tree.ts'
+import { rootlessInvitesMax } from '../../core/trust/private/next-record.ts'
 import { isInviteOf, keptInvitesOf, revokedSlotsOf } from '../../core/trust/revocations.ts'
 import { roleMembers } from '../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -67,7 +68,8 @@ export function warnOfRecordSize(
     const boxes = cover(slots, revoked).length
     return { invite, revoked, bytes: 80 + 32 * enrollers + 2 * revoked.length + 48 * boxes }
   })
-  const share = entries.reduce((sum, { bytes }) => sum + bytes, 0) / recordBytesMax
+  const beyondCovers = 48 * Math.min(entries.length, rootlessInvitesMax)
+  const share = entries.reduce((sum, { bytes }) => sum + bytes, beyondCovers) / recordBytesMax
   const [largest] = entries.toSorted((a, b) => b.bytes - a.bytes)
   if (share < warnedShare || largest === undefined) return
   const state =

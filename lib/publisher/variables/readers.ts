@@ -4,6 +4,8 @@ import { channelKeysOf } from '../../core/records/authority/channel-keys.ts'
 import { limitedInvites } from '../../core/trust/private/channel-boxes.ts'
 import { listedInvites } from '../../core/trust/private/current-group.ts'
 import { heldRecords } from '../../core/trust/private/held-records.ts'
+import { rootlessInvitesMax } from '../../core/trust/private/next-record.ts'
+import { needsRoot } from '../../core/trust/private/record-boxes.ts'
 import { signerRoles } from '../../core/trust/private/readers.ts'
 import { roleMembers } from '../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -37,6 +39,14 @@ export function readersOf(trustState: TrustState, channel: string): Readers | nu
     invites: invites.filter((one) => !others.includes(one)).map(({ invite }) => invite),
     excluded: others.map(({ invite }) => invite)
   }
+}
+
+/** Whether the nodes of other channels keep this channel's key only because the key record is old. */
+export function awaitsRekey(trustState: TrustState, channel: string): boolean {
+  const record = heldRecords(trustState).find(({ isInForce }) => isInForce)
+  const { invites = [] } = record?.read() ?? {}
+  const hasOthers = trustState.releases.some(({ body }) => body.channel !== channel)
+  return hasOthers && invites.length <= rootlessInvitesMax && invites.some(needsRoot)
 }
 
 /** By channel, the names whose values these invites could read. Null stands for a signer. */

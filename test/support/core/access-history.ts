@@ -35,7 +35,7 @@ import type { PrivateTeam } from '../cli/private-team.ts'
 import { nodePair } from './statements.ts'
 import { loopback } from '../cli/in-process-cli.ts'
 import { channelKeysOf } from '../../../lib/core/records/authority/channel-keys.ts'
-import { channelPair } from '../../../lib/core/trust/private/channel-boxes.ts'
+import { channelPair, limitToChannel } from '../../../lib/core/trust/private/channel-boxes.ts'
 import { openValues } from '../../../lib/core/trust/private/variable-values.ts'
 import { allChanges } from '../../../lib/core/trust/state/variable-changes.ts'
 import { encodeEntry } from '../../../lib/core/records/authority/signature-entries.ts'
@@ -74,6 +74,9 @@ interface Machine extends Party {
   membership: Membership
   /** Whether every invite that it has had was limited to staging. */
   isLimited: boolean
+  readonly channel: string
+  /** What someone finds who takes it over, once it has erased the keys of other channels. */
+  stolen: Party | null
 }
 
 export class AccessHistory {
@@ -163,10 +166,11 @@ export class AccessHistory {
     const invite = this.#pick(this.#invites.filter(({ used }) => used < slots))
     if (invite === undefined) return
     const party = newParty(`machine ${this.#count++}`)
-    this.#machines.push({ ...party, ...this.#claim(party, invite) })
+    const channel = channels[this.#count % channels.length]!
+    this.#machines.push({ ...party, channel, ...this.#claim(party, invite) })
   }
 
-  #claim(party: Party, invite: Invite): Omit<Machine, keyof Party> {
+  #claim(party: Party, invite: Invite): Omit<Machine, keyof Party | 'channel'> {
     const slot = invite.used++
     const slotKeys = deriveSlotKeys(invite.file, slot)
     for (const seed of slotKeys.seeds) learn(party, boxPairFromSeed(seed))
@@ -174,7 +178,7 @@ export class AccessHistory {
     this.log.push(`${party.name} claims ${invite.path}:${slot}`)
     const membership = decodeMembership(claimSlot(invite.file, this.#random, options))
     const isLimited = invite.isLimited && (party as Partial<Machine>).isLimited !== false
-    return { invite, slotKeys, membership, isLimited }
+    return { invite, slotKeys, membership, isLimited, stolen: null }
   }
 
   async #revoke(): Promise<void> {
@@ -402,15 +406,37 @@ export class AccessHistory {
     this.reached.add('variables')
   }
 
-  /** A member reads the channels of its invite, and no key that it has ever had opens another. */
+  /** As its daemon does at each change of the statements. */
+  #eraseOtherKeys(machine: Machine): void {
+    const keys = limitToChannel(this.#state, machine.slotKeys, machine.channel)
+    if (keys === null) return
+    machine.slotKeys = keys
+    machine.stolen = newParty(`the thief of ${machine.name}`)
+    for (const seed of [...keys.seeds, ...keys.channelSecrets])
+      learn(machine.stolen, boxPairFromSeed(seed))
+  }
+
+  /**
+   * A member reads its own channel, and no key that it keeps opens another. With a limited invite,
+   * neither does a key that it has ever had. A node of any version reads with all of a slot's keys.
+   */
   #checkVariables(machine: Machine, view: TrustState): void {
+    const { name, invite, slotKeys, stolen } = machine
+    check(invite.isLimited || stolen !== null || this.#isStale, `${name} keeps every channel's key`)
     for (const { body } of allChanges(this.#state)) {
-      const isBarred = body.channel !== 'staging' && machine.invite.isLimited
-      const value = openValues(view, body, machine.slotKeys)?.[0] ?? null
-      check(
-        value === (isBarred ? null : `value of ${body.channel}`),
-        `${machine.name} reads ${value}`
-      )
+      const isBarred = body.channel !== 'staging' && invite.isLimited
+      const isErased = stolen !== null && body.channel !== machine.channel
+      const expected = isBarred ? null : `value of ${body.channel}`
+      const value = openValues(view, body, slotKeys)?.[0] ?? null
+      check(value === (isErased ? null : expected), `${name} reads ${value}`)
+      for (const code of this.#versions) {
+        const read = code.openValues(view, body, deriveSlotKeys(invite.file, slotKeys.slot))
+        check((read?.[0] ?? null) === expected, `a ${code.name} node reads ${read?.[0]}`)
+      }
+      if (isErased) {
+        check(!this.#opens(stolen, toHex(body.channelKey)), `${stolen.name} reads ${body.channel}`)
+        this.reached.add('erased keys')
+      }
       if (!isBarred || !machine.isLimited) continue
       check(!this.#opens(machine, toHex(body.channelKey)), `${machine.name} has the key of stable`)
       this.reached.add('limited invite')
@@ -434,6 +460,7 @@ export class AccessHistory {
     // A new machine receives only the statements that are in force.
     const held = new Map([...state.held].filter(([, { status }]) => status.tag === 'admitted'))
     for (const machine of this.#machines) {
+      if (machine.outAt === null) this.#eraseOtherKeys(machine)
       const { name, outAt, membership, slotKeys } = machine
       const isMember = verifyMembership(state, membership, Date.now()).tag === 'member'
       check(isMember === (outAt === null), `${name} ${isMember ? 'is still' : 'is not'} a member`)

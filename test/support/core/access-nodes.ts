@@ -5,23 +5,26 @@ import { equal, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
 import type { Membership } from '../../../lib/core/records/authority/membership.ts'
 import { checkMembershipTerms } from '../../../lib/core/trust/membership.ts'
+import { openValues } from '../../../lib/core/trust/private/variable-values.ts'
 import { authorityDigest } from '../../../lib/core/trust/queries/state-digest.ts'
 import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
 import { MemoryDisk } from './memory-disk.ts'
 
-/** What decides on membership in one version. */
+/** What decides on membership, and reads variables, in one version. */
 export interface NodeCode {
   readonly name: string
   readonly Authority: typeof Authority
   readonly authorityDigest: typeof authorityDigest
   readonly checkMembershipTerms: typeof checkMembershipTerms
+  readonly openValues: typeof openValues
 }
 
 export const currentCode: NodeCode = {
   name: 'new',
   Authority,
   authorityDigest,
-  checkMembershipTerms
+  checkMembershipTerms,
+  openValues
 }
 
 export class AccessNode {

@@ -23,6 +23,7 @@ import {
 import { ensureUser } from '../../../daemon/systemd/service-manager.ts'
 import { createHome } from '../../../host/sandbox/privileges/home-access.ts'
 import { realRandom } from '../../../host/system/random.ts'
+import { readSlotKeys, writeSlotKeys } from '../../../net/replica/slot-keys.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { checkInvite } from '../../../core/trust/invites.ts'
 import { formatJoin } from '../../../core/trust/join-string.ts'
@@ -156,7 +157,12 @@ async function enrol(disk: Disk, { home, file, invite, slot }: HomePlan): Promis
   await repairIdentity(disk, noop, home, config)
   const ports = { disk, random: realRandom(), nowMs: Date.now() }
   await disk.makeFolder(join(home, 'daemon'), 0o700)
-  await openHomeIdentity(ports, home, { invite: invite.file, slot })
+  const { keyring } = await openHomeIdentity(ports, home, { invite: invite.file, slot })
+  const folder = join(home, 'daemon', 'keys')
+  const stored = await readSlotKeys(disk, folder)
+  // The daemon needs all of the slot's keys once, to get those of its new channel.
+  const hasMoved = stored !== null && 'channel' in stored && stored.channel !== config.channel
+  if (hasMoved && keyring.slotKeys !== null) await writeSlotKeys(disk, folder, keyring.slotKeys)
   await saveInviteAddresses(disk, home, invite.file)
 }
 

@@ -48,6 +48,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'tree-not-repaired': ({ release, message }) =>
     `${shortId(release)} is not repaired yet: ${message}`,
   'file-repaired': ({ path, text }) => `${path} was damaged: ${text}`,
+  'channel-keys-missing': ({ text }) => `${text}`,
   'membership-renewed': ({ text }) => `${text}`,
   'owner-not-changed': ({ message }) => `${message}`,
   'files-rescued': ({ release, path }) =>

@@ -7,7 +7,7 @@ import { isForced, type VariableChange } from '../../../core/records/authority/v
 import { openValues } from '../../../core/trust/private/variable-values.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
-import { exposedNames, readersOf } from '../../../publisher/variables/readers.ts'
+import { awaitsRekey, exposedNames, readersOf } from '../../../publisher/variables/readers.ts'
 import type { Output } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { readUserFile } from '../io.ts'
@@ -19,16 +19,17 @@ const shownMax = 8
 
 export function readerLines(out: Output, trustState: TrustState | null, channel: string): string[] {
   const readers = trustState && readersOf(trustState, channel)
-  if (readers === null) return ['readers: unknown, since this home lacks the key record']
+  if (trustState === null || readers === null) return ['readers: unknown, since this home lacks the key record']
   const { signers, invites, excluded } = readers
   const listed = (keys: readonly Uint8Array[]): string =>
     `${pluralize(keys.length, 'invite')} (${listFirst(
       keys.map((key) => out.id(key)),
       shownMax
     )})`
-  const servers = invites.length === 0 ? 'no node yet' : `every node of ${listed(invites)}`
+  const servers = invites.length === 0 ? 'no node yet' : `the holders of ${listed(invites)}, and their nodes on ${channel}`
   return [
     `readable by: ${signers.map(escapeText).join(', ')}; ${servers}`,
+    ...(awaitsRekey(trustState, channel) ? ['also readable by: the nodes of other channels, until an enroller runs "ota-publish rekey"'] : []),
     ...(excluded.length > 0 ? [`not readable by: the nodes of ${listed(excluded)}`] : [])
   ]
 }

@@ -1,6 +1,7 @@
 /**
  * The keys that separate the variables of channels. One seed yields the key of every channel. An
- * invite that is limited to some channels gets only their keys. Revocation is left to the group key.
+ * invite that is limited to some channels gets only their keys, and a node keeps only those of its
+ * own channel. Revocation is left to the group key.
  */
 import { concat, equal, fromText, toHex, type Bytes } from '../../base/bytes.ts'
 import { channelKeysOf, type ChannelKeys } from '../../records/authority/channel-keys.ts'
@@ -9,11 +10,10 @@ import { hash } from '../hash.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { box, boxPairFromSeed, openBox, type BoxPair } from './box.ts'
 import { heldRecords } from './held-records.ts'
-import { nodeSeed } from './key-tree.ts'
-import { NONCE, split, type InviteSecret, type ReaderSecret } from './record-boxes.ts'
+import { channelSecretsMax, nodeSeed, rootNode, type ChannelSlotKeys, type SlotKeys } from './key-tree.ts'
+import { needsRoot, NONCE, split, type InviteSecret, type ReaderSecret } from './record-boxes.ts'
 
 const channelTag = fromText('upswell/channel-key/1')
-const rootNode = 1
 
 interface ChannelKeysContent {
   readonly seeds: readonly Bytes[]
@@ -54,6 +54,7 @@ interface Opened {
 
 /** What the record gives this reader. */
 export function openChannelKeys(record: KeyRecord, reader: ReaderSecret): Opened {
+  if ('channel' in reader) return { secrets: reader.channelSecrets, areSeeds: false }
   const keys = channelKeysOf(record)
   const open = (bytes: Bytes | undefined, pair: BoxPair): readonly Bytes[] =>
     bytes === undefined ? [] : split(openBox(bytes, NONCE.channelKeys, record.sender, pair))
@@ -82,6 +83,37 @@ export function findChannelPair(
     if (found !== undefined) return found
   }
   return null
+}
+
+/**
+ * Exchanges the root's key for the secrets of one channel. Null if that is done or gains nothing,
+ * or if the records do not yet give the node all that it needs without the root.
+ */
+export function limitToChannel(
+  trustState: TrustState,
+  keys: SlotKeys,
+  channel: string
+): ChannelSlotKeys | null {
+  if ('channel' in keys) return null
+  const held = heldRecords(trustState)
+  const newest = held.find(({ isInForce }) => isInForce)?.read()
+  const entry = newest?.invites.find(({ invite }) => equal(invite, keys.invite))
+  if (!newest || entry === undefined || needsRoot(entry)) return null
+  const records = held.flatMap(({ read }) => read() ?? [])
+  if (limitedInvites([newest]).get(toHex(keys.invite))?.length === 1) return null
+  const secrets = records.flatMap((record) => secretsOfChannel(record, keys, channel))
+  const distinct = [...new Map(secrets.map((secret) => [toHex(secret), secret])).values()]
+  if (distinct.length === 0) return null
+  const channelSecrets = distinct.slice(0, channelSecretsMax)
+  return { ...keys, seeds: keys.seeds.slice(1), channel, channelSecrets }
+}
+
+function secretsOfChannel(record: KeyRecord, keys: SlotKeys, channel: string): readonly Bytes[] {
+  const { secrets, areSeeds } = openChannelKeys(record, keys)
+  if (areSeeds) return secrets.map((seed) => channelSecret(seed, channel))
+  const channels = limitedInvites([record]).get(toHex(keys.invite)) ?? []
+  const perChannel = secrets.length / channels.length
+  return secrets.filter((_, index) => channels[Math.floor(index / perChannel)] === channel)
 }
 
 /** By hex key, the invites that the records limit to some channels. */

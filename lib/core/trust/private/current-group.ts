@@ -8,6 +8,7 @@ import { roleMembers } from '../state/quorum.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { heldRecords, type HeldRecord } from './held-records.ts'
 import { readerKeys, readerRoles } from './readers.ts'
+import { needsRoot } from './record-boxes.ts'
 
 /** No slots means the whole invite. */
 export interface Revocation {
@@ -39,7 +40,16 @@ export function currentGroup(
     !listed.has(toHex(entry.invite)) && revokedSlots(trustState, entry, planned) !== null
   if (older.some((other) => other.read()?.invites.some(isMissing)))
     return stale('the newest key record lacks an invite')
+  const rootless = rootlessInvites(older)
+  if (record.invites.some((entry) => needsRoot(entry) && rootless.has(toHex(entry.invite))))
+    return stale('an older version wrote the newest key record, and newer nodes cannot read it')
   return { tag: 'usable', author: newest.author, record }
+}
+
+/** The hex keys of the invites whose nodes may have erased the key of their tree's root. */
+export function rootlessInvites(records: readonly HeldRecord[]): ReadonlySet<string> {
+  const entries = records.flatMap(({ read }) => read()?.invites ?? [])
+  return new Set(entries.filter((entry) => !needsRoot(entry)).map(({ invite }) => toHex(invite)))
 }
 
 /** The slots that the entry or a revocation excludes; null if the whole invite has ended. */

@@ -5,12 +5,14 @@
 import { concat, equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { orNull } from '../../base/errors.ts'
 import { decodeWhole, encodeWhole, struct, tagged, type Infer } from '../../records/codec/codec.ts'
-import { times } from '../../records/codec/collections.ts'
-import { fixed, key, u16, u32 } from '../../records/codec/primitives.ts'
+import { inOrder, times } from '../../records/codec/collections.ts'
+import { fixed, key, name, u16, u32 } from '../../records/codec/primitives.ts'
 import type { InviteFile } from '../../records/signer-exchange.ts'
 import { hash } from '../hash.ts'
 import { wipe } from '../secretbox.ts'
 
+export const rootNode = 1
+export const channelSecretsMax = 16
 const depth = 16
 const leaves = 2 ** depth
 const treeTag = fromText('upswell/key-tree/1')
@@ -45,12 +47,18 @@ export function cover(slots: number, revoked: readonly number[]): readonly numbe
     if (!blocked.has(node)) return [node]
     return width === 1 ? [] : [...below(2 * node, width / 2), ...below(2 * node + 1, width / 2)]
   }
-  return below(1, leaves)
+  return below(rootNode, leaves)
+}
+
+/** The cover, and after a root its children, for the nodes that have erased the root's key. */
+export function boxedNodes(slots: number, revoked: readonly number[]): readonly number[] {
+  if (revoked.length > 0) return cover(slots, revoked)
+  return slots > leaves / 2 ? [rootNode, 2, 3] : [rootNode, 2]
 }
 
 /** All that a node keeps. No seed can be derived from another. */
-export type SlotKeys = Infer<typeof slotKeys>
-const slotKeys = tagged(
+export type SlotKeys = Infer<typeof fullKeys> | ChannelSlotKeys
+const fullKeys = tagged(
   'upswell/slot-keys/1',
   struct({
     invite: key,
@@ -60,8 +68,24 @@ const slotKeys = tagged(
   })
 )
 
+/** The root's key opens the variables of every channel, so these have one channel's keys instead. */
+export type ChannelSlotKeys = Infer<typeof channelSlotKeys>
+const channelSlotKeys = tagged(
+  'upswell/slot-keys/2',
+  struct({
+    invite: key,
+    slot: u16,
+    seeds: times(depth, fixed(32)),
+    channel: name,
+    channelSecrets: inOrder(channelSecretsMax, fixed(32))
+  })
+)
+
 export function encodeSlotKeys(keys: SlotKeys): Bytes {
-  const bytes = encodeWhole(slotKeys, keys, 'slot keys')
+  const bytes =
+    'channel' in keys
+      ? encodeWhole(channelSlotKeys, keys, 'slot keys')
+      : encodeWhole(fullKeys, keys, 'slot keys')
   return concat([bytes, hash([bytes])])
 }
 
@@ -69,5 +93,9 @@ export function encodeSlotKeys(keys: SlotKeys): Bytes {
 export function decodeSlotKeys(stored: Bytes): SlotKeys | null {
   const bytes = stored.subarray(0, -32)
   if (!equal(hash([bytes]), stored.subarray(-32))) return null
-  return orNull(() => decodeWhole(slotKeys, bytes, { what: 'slot keys', bytesMax: 1_024 }))
+  const options = { what: 'slot keys', bytesMax: 2_048 }
+  return (
+    orNull(() => decodeWhole(fullKeys, bytes, options)) ??
+    orNull(() => decodeWhole(channelSlotKeys, bytes, options))
+  )
 }

@@ -15,11 +15,12 @@ const notListed =
 
 /** Opens private releases and variables with the keys of a node's slot. */
 export class Keyring {
-  readonly #slotKeys: SlotKeys | null
+  /** Replaced only by keys that open the same releases. */
+  slotKeys: SlotKeys | null
   readonly #opened = new WeakMap<TrustState, Map<Release, ReleaseCiphers | string>>()
 
   constructor(slotKeys: SlotKeys | null) {
-    this.#slotKeys = slotKeys
+    this.slotKeys = slotKeys
   }
 
   /** Why this node cannot read a release, or null if it can. */
@@ -39,7 +40,7 @@ export class Keyring {
 
   /** Null if this node cannot read them. */
   valuesOf(trustState: TrustState, change: VariableChange): readonly string[] | null {
-    return this.#slotKeys && openValues(trustState, change, this.#slotKeys)
+    return this.slotKeys && openValues(trustState, change, this.slotKeys)
   }
 
   #open(trustState: TrustState, release: Release): ReleaseCiphers | string {
@@ -50,8 +51,8 @@ export class Keyring {
   }
 
   #decrypt(trustState: TrustState, release: Release): ReleaseCiphers | string {
-    if (this.#slotKeys === null) return noSlotKeys
-    const keys = this.#slotKeys
+    if (this.slotKeys === null) return noSlotKeys
+    const keys = this.slotKeys
     const opened = attempt(() => openRelease(trustState, release, keys))
     return isOtaError(opened) ? opened.message : (opened ?? notListed)
   }

@@ -25,7 +25,7 @@ import type { KnownRelease } from '../state/known-statement.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { toShortZ32 } from '../z32.ts'
 import { boxPairFromSeed, type BoxPair } from './box.ts'
-import { currentGroup, listedInvites, revokedSlots, type Revocation } from './current-group.ts'
+import { currentGroup, listedInvites, revokedSlots, rootlessInvites, type Revocation } from './current-group.ts'
 import { issueVersions } from './exposed-invites.ts'
 import { heldRecords, type HeldRecord } from './held-records.ts'
 import { deriveSlotKeys, treeSeedOf } from './key-tree.ts'
@@ -48,6 +48,8 @@ import { channelPair, limitedInvites, openChannelKeys, sealChannelKeys } from '.
 /** Groups kept without a known release, which may be on its way. */
 const recentGroups = 16
 const channelKeysShareMax = 0.95
+/** In a larger record, further invites get no boxes beyond their cover, which could make it overflow. */
+export const rootlessInvitesMax = 512
 
 export interface RecordChange {
   /** The enrol key that will sign, and its reader key. */
@@ -91,12 +93,16 @@ export function nextRecord(
       return readers.flatMap((one) => openGroupSecrets(record, one))
     })
     .filter((other) => !equal(other, secret))
+  const invites = liveInvites(trustState, held, change)
+  const rootless = rootlessInvites(held)
   const content = {
     secret,
     earlier: selectEarlier(trustState, known),
     signers: readerKeys(trust.body, readerRoles),
     enrollers: readerKeys(trust.body, ['enrol']),
-    invites: liveInvites(trustState, held, change)
+    invites,
+    keepsRoot: (invite: Bytes) =>
+      invites.length > rootlessInvitesMax && !rootless.has(toHex(invite))
   }
   const senderSeed = random.fill(alloc(32))
   const sealed = addChannelKeys(trustState, change, {

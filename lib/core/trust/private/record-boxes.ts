@@ -3,7 +3,7 @@ import { concat, equal, type Bytes } from '../../base/bytes.ts'
 import type { InviteEntry, KeyRecord, ReaderBox } from '../../records/authority/key-record.ts'
 import { wipe } from '../secretbox.ts'
 import { box, boxPairFromSeed, openBox, type BoxPair } from './box.ts'
-import { cover, nodeSeed, pathTo, type SlotKeys } from './key-tree.ts'
+import { boxedNodes, cover, nodeSeed, pathTo, type SlotKeys } from './key-tree.ts'
 
 /** The sender is used for one record, and each nonce for one message. */
 export const NONCE = { groupSecret: 0, treeSeeds: 1, earlierGroups: 2, channelKeys: 3 } as const
@@ -22,6 +22,8 @@ export interface RecordContent {
   readonly signers: readonly Bytes[]
   readonly enrollers: readonly Bytes[]
   readonly invites: readonly InviteSecret[]
+  /** Whether an invite gets no boxes beyond its cover, so that its nodes keep the root's key. */
+  readonly keepsRoot?: (invite: Bytes) => boolean
 }
 
 /** `senderSeed` must be random and never be used again. */
@@ -29,6 +31,8 @@ export function sealRecord(content: RecordContent, senderSeed: Bytes): KeyRecord
   const sender = boxPairFromSeed(senderSeed)
   const group = boxPairFromSeed(content.secret).key
   const secretFor = (key: Bytes): Bytes => box(content.secret, NONCE.groupSecret, sender, key)
+  const nodesOf = ({ invite, slots, revoked }: Omit<InviteEntry, 'boxes'>): readonly number[] =>
+    content.keepsRoot?.(invite) === true ? cover(slots, revoked) : boxedNodes(slots, revoked)
   const treeSeeds = concat(content.invites.map(({ treeSeed }) => treeSeed))
   const record = {
     group,
@@ -37,7 +41,7 @@ export function sealRecord(content: RecordContent, senderSeed: Bytes): KeyRecord
     signers: content.signers.map((reader) => ({ reader, box: secretFor(reader) })),
     invites: content.invites.map(({ treeSeed, ...entry }) => ({
       ...entry,
-      boxes: cover(entry.slots, entry.revoked).map((node) =>
+      boxes: nodesOf(entry).map((node) =>
         secretFor(boxPairFromSeed(nodeSeed(treeSeed, node)).key)
       )
     })),
@@ -85,13 +89,18 @@ function openAsSigner(
 function openAsNode({ invites, sender }: KeyRecord, keys: SlotKeys): Bytes | null {
   const entry = invites.find(({ invite }) => equal(invite, keys.invite))
   if (entry === undefined) return null
-  const nodes = cover(entry.slots, entry.revoked)
-  for (const [level, node] of pathTo(keys.slot).entries()) {
+  const nodes = boxedNodes(entry.slots, entry.revoked)
+  for (const [level, node] of pathTo(keys.slot).slice(-keys.seeds.length).entries()) {
     const [bytes, seed] = [entry.boxes[nodes.indexOf(node)], keys.seeds[level]]
     if (bytes !== undefined && seed !== undefined)
       return openBox(bytes, NONCE.groupSecret, sender, boxPairFromSeed(seed))
   }
   return null
+}
+
+/** Whether the only box for the invite's nodes is that of the root. */
+export function needsRoot({ revoked, boxes }: InviteEntry): boolean {
+  return revoked.length === 0 && boxes.length === 1
 }
 
 /** Cuts a plaintext into 32-byte secrets. */
