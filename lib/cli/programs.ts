@@ -4,7 +4,8 @@
  * chaining or static imports.
  */
 
-const oldestNode = 26
+/** The zstd decoder of earlier ones stops after the first frame. */
+const oldestNode = { major: 26, minor: 10 }
 
 /** Runs `ota-publish` and exits with the command's exit code. */
 export async function otaPublish(): Promise<void> {
@@ -24,8 +25,9 @@ export async function otaNode(): Promise<void> {
 
 /** Reports an old Node in the form of any other error. */
 function checkNode(program: string): boolean {
-  if (Number.parseInt(process.versions.node) >= oldestNode) return true
-  const message = `Upswell needs Node ${oldestNode} or newer, and ${process.execPath} is ${process.version}`
+  const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
+  if ((major - oldestNode.major || minor - oldestNode.minor) >= 0) return true
+  const message = `Upswell needs Node ${oldestNode.major}.${oldestNode.minor} or newer, and ${process.execPath} is ${process.version}`
   const hint = "install Upswell's .deb or archive, which include Node, or install a newer Node"
   process.stderr.write(`${program}: error: ${message}\n${program}: hint: ${hint}\n`)
   const final = { tag: 'final', ok: false, code: 'HOST_UNSUPPORTED', exit: 2, message, hint }

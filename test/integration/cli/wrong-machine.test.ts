@@ -34,10 +34,11 @@ test('an old Node is named before anything else loads', async (t) => {
   const { engines } = JSON.parse(readFileSync('package.json', 'utf8')) as {
     engines: { node: string }
   }
-  const needed = /\d+/.exec(engines.node)?.[0]
+  const needed = /[\d.]+/.exec(engines.node)?.[0]
   for (const [program, version] of [
     ['ota-node', '18.20.4'],
-    ['ota-publish', '24.16.0']
+    ['ota-publish', '24.16.0'],
+    ['ota-publish', '26.9.1']
   ]) {
     const preload = `Object.defineProperty(process.versions, 'node', { value: '${version}' })`
     const { status, stderr, stdout } = await runWith(t, preload, `${program} help --json`)
