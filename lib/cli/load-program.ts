@@ -2,6 +2,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import { SourceMap, type SourceMapPayload } from 'node:module'
 import { fileURLToPath } from 'node:url'
+import { ignoreDebugSignal } from '../host/system/debug-signal.ts'
 
 export type ProgramName = 'ota-node' | 'ota-publish'
 
@@ -26,6 +27,7 @@ export async function loadProgram<T>(
   program: ProgramName,
   unbundled: () => Promise<T>
 ): Promise<T> {
+  ignoreDebugSignal()
   const isLight = lightCommands[program].includes(process.argv[2] ?? 'help')
   if (isLight || !hasCurrentBundle(program)) return await unbundled()
   mapStackTraces(bundleOf(program))

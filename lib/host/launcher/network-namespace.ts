@@ -73,6 +73,8 @@ exit
  */
 const script = `
 set -eu
+# Log rotation sends this signal to every process of the service. slirp4netns inherits the setting.
+trap '' USR1
 link=$1 address=$2 host="nsenter --net=/proc/$3/ns/net"
 ip link add ${containerLink} type veth peer name "$link" netns "$3" ||
   { ! $host ip link show "$link" >/dev/null 2>&1 || exit ${addressTakenCode}; exit 1; }

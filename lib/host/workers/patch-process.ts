@@ -6,6 +6,7 @@ import { encodeWindow, type WindowJob } from '../../core/artifact/patch/encode-w
 import { withPlainOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import { errorStack, isOtaError } from '../../core/base/errors.ts'
 import { blockingDisk } from '../system/blocking-disk.ts'
+import { ignoreDebugSignal } from '../system/debug-signal.ts'
 import type { PatchProcessMessage } from './patch-messages.ts'
 
 /** Minimum interval between progress messages. */
@@ -20,6 +21,7 @@ process.once('message', (job: WindowJob) => {
 process.once('disconnect', () => process.exit())
 // Ctrl-C reaches both processes; the parent handles it.
 process.on('SIGINT', () => undefined)
+ignoreDebugSignal()
 send({ tag: 'ready' })
 
 function progressReporter(): (share: number) => void {

@@ -5,8 +5,10 @@ import { containerCommand } from '../../../container/starter-command.ts'
 import { startProcess } from '../../../launcher/start-process.ts'
 import { serveObserver } from '../../shadow/app-observer.ts'
 import type { ContainerShadowJob } from './shadow.ts'
+import { ignoreDebugSignal } from '../../../system/debug-signal.ts'
 import { unlessUnreadable } from '../../../system/files.ts'
 
+ignoreDebugSignal()
 const ownNamespace = pidNamespace('self')
 
 serveObserver(({ container }: ContainerShadowJob) => ({
