@@ -54,13 +54,20 @@ export async function readIncludes(
   return compile(lines, 'unignored')
 }
 
-/** Tests a path against the folder's `.gitignore`, or is null without one. Expects a slash after a folder. */
-export async function readGitignore(
-  disk: Disk,
-  folder: string
-): Promise<((path: string) => boolean) | null> {
-  const lines = await readPatterns(disk, folder, '.gitignore')
-  return lines && compile(lines, 'ignored')
+/**
+ * Combines `.gitignore` files as git does. The keys are their folders, outermost first, each as a
+ * pattern that ends in a slash. The result expects a slash after the path of a folder.
+ */
+export function compileGitignores(files: ReadonlyMap<string, string>): (path: string) => boolean {
+  const lines = [...files].flatMap(([folder, text]) =>
+    text.split('\n').flatMap((line) => {
+      const [, sign = '', pattern = ''] = /^(!?)(.*)$/s.exec(normalize(line)) ?? []
+      if (pattern === '' || line.startsWith('#')) return []
+      const isAnchored = pattern.slice(0, -1).includes('/')
+      return sign + folder + (isAnchored ? pattern.replace(/^\//, '') : `**/${pattern}`)
+    })
+  )
+  return compile(lines, 'ignored')
 }
 
 /** With `.otaexec`, exactly the files it matches are executable, on every platform. */
@@ -81,9 +88,23 @@ function compile(
   lines: readonly string[],
   verdict: 'ignored' | 'unignored'
 ): (path: string) => boolean {
-  const patterns = lines.flatMap((line) => [...new Set([line, normalize(line)])])
+  const patterns = lines.flatMap((line) => [
+    ...new Set([line, normalize(line)].flatMap((one) => [one, ...accentForms(one)]))
+  ])
   const rules = ignore({ ignorecase: false, allowRelativePaths: true }).add(patterns.map(byteWise))
-  return (path) => rules.test(byteWise(path))[verdict]
+  return (path) => {
+    const found = rules.test(byteWise(path))
+    // A folder and a file in it can be written in different forms.
+    return (found.ignored || found.unignored ? found : rules.test(byteWise(path.normalize())))[verdict]
+  }
+}
+
+/** A letter and its accent can be one character or two, and look the same. */
+function accentForms(text: string): readonly string[] {
+  // In a class, the letter alone would match.
+  return (['NFC', 'NFD'] as const).map((form) =>
+    text.replaceAll(/\[[^\]]*\]|([^[]+)/g, (all, plain?: string) => plain?.normalize(form) ?? all)
+  )
 }
 
 /** Git matches bytes, so each byte outside ASCII becomes a letter of its own. */

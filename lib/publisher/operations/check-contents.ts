@@ -9,6 +9,7 @@ import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { Operation, PublisherContext } from '../context.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import { patternFor } from '../pack/git.ts'
+import { compareWithLast } from '../pack/ignored-before.ts'
 import { contentPaths, findIgnored } from '../pack/ignored-paths.ts'
 import { cachedManifest } from '../pack/pack.ts'
 import { matchingArtifact } from '../pack/previous-release.ts'
@@ -80,14 +81,20 @@ export async function refuseIgnored(
   contents: Contents
 ): Promise<void> {
   const { out } = operation
-  const { input: folder } = contents
-  if (folder === null) return
-  const ignored = await listIgnored(earlier.publisher, folder, contents)
+  const { disk } = earlier.publisher
+  const { input: folder, manifest, otaJson, exclude } = contents
+  if (folder === null || otaJson?.image !== undefined) return
+  // With the slash, a link to a folder counts too.
+  if ((await disk.stat(`${folder}/`))?.type !== 'folder') return
+  const isIncluded = await readIncludes(disk, folder, exclude)
+  const isChosen = (path: string): boolean => isIncluded(path) || isAllowed(contents, path)
+  const commands = otaJson === null ? [] : [otaJson, ...(otaJson.processes ?? [])]
+  const programs = commands.map(({ start }) => programPath(start))
+  const assets = otaJson?.assets?.map((one) => `${one.folder}/`) ?? []
+  const ignored = await findIgnored(disk, { folder, manifest, programs, assets, isChosen })
   if (ignored.length === 0) return
   const before = await publishedPaths(operation, earlier, contents.artifact)
-  const isKnown = (root: string): boolean =>
-    before.some((path) => (root.endsWith('/') ? path.startsWith(root) : path === root))
-  const [known, added] = [ignored.filter(isKnown), ignored.filter((root) => !isKnown(root))]
+  const { known, added } = compareWithLast({ ignored, all: contentPaths(manifest), before, isChosen })
   if (known.length > 0) {
     const text = `publishing what git ignores, as the last release did: ${namesOf(known)}`
     out.warn(`${text}\n${ignoreLines(folder, known)}`)
@@ -96,27 +103,6 @@ export async function refuseIgnored(
   throw new OtaError('BAD_TREE', `refusing to publish what git ignores: ${namesOf(added)}`, {
     hint: ignoreLines(folder, added),
     facts: { ignored: added.length }
-  })
-}
-
-async function listIgnored(
-  { disk }: PublisherContext,
-  folder: string,
-  contents: Contents
-): Promise<readonly string[]> {
-  const { manifest, otaJson, exclude } = contents
-  // With the slash, a link to a folder counts too.
-  if (otaJson?.image !== undefined || (await disk.stat(`${folder}/`))?.type !== 'folder') return []
-  const isIncluded = await readIncludes(disk, folder, exclude)
-  const commands = otaJson === null ? [] : [otaJson, ...(otaJson.processes ?? [])]
-  const programs = commands.map(({ start }) => programPath(start))
-  return await findIgnored(disk, {
-    folder,
-    manifest,
-    isDeclared: (path) =>
-      programs.includes(path) ||
-      otaJson?.assets?.some((one) => path.startsWith(`${one.folder}/`)) === true,
-    isChosen: (path) => isIncluded(path) || isAllowed(contents, path)
   })
 }
 

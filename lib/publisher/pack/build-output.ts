@@ -19,6 +19,14 @@ const buildFiles = `next-env.d.ts *.tsbuildinfo .pnp.cjs .pnp.loader.mjs .yarn-i
   bootstrap/cache/routes*.php mix-manifest.json .phpunit.result.cache .DS_Store Thumbs.db
   .gitignore .gitkeep .keep ota.json params.json .otaignore .otaexec`
 
+/** Browsers load these. A dump, an archive or a document is never among them. */
+const scriptFiles = '*.js *.mjs *.cjs *.css'
+const assetFiles = `${scriptFiles} *.map *.wasm *.woff *.woff2 *.ttf *.otf *.eot *.svg *.png *.jpg
+  *.jpeg *.gif *.webp *.avif *.ico`
+const pageFiles = '*.html *.json *.txt *.xml *.webmanifest'
+/** A part of a name with a digit, or eight characters of base64 before the extension. */
+const hashInName = /\d|[-.](?=[\w-]{0,7}[A-Z])[\w-]{8}\./
+
 function anyOf(names: string, end: string): RegExp {
   const choices = names
     .split(/\s+/)
@@ -31,6 +39,24 @@ function anyOf(names: string, end: string): RegExp {
 const dependencyFolder = anyOf(dependencyFolders, '(?=/)')
 const buildFolder = anyOf(buildFolders, '(?=/)')
 const buildFile = anyOf(buildFiles, '$')
+const compressed = String.raw`(?:\.gz|\.br|\.zst)?$`
+const scriptFile = anyOf(scriptFiles, compressed)
+const assetFile = anyOf(assetFiles, compressed)
+const webFile = anyOf(`${assetFiles} ${pageFiles}`, compressed)
+
+/** Whether a bundler may have written the file under a name that changes with each build. */
+export function isHashedAsset(path: string): boolean {
+  return assetFile.test(path) && hashInName.test(path)
+}
+
+/** Such a file shows that its folder holds a bundler's output. Images could as well be uploads. */
+export function isHashedScript(path: string): boolean {
+  return scriptFile.test(path) && hashInName.test(path)
+}
+
+export function isWebFile(path: string): boolean {
+  return webFile.test(path)
+}
 
 /** Whether the file ships wherever it is. */
 export function isDependencyOrBuildFile(path: string): boolean {
