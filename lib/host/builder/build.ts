@@ -280,7 +280,8 @@ const multipleRefsExit = 93
 const openScript = `
 set -eu
 git=$1 tree=$2
-"$git" init --quiet --template=
+format=$(head -n 2 /bundle | sed -n 's/^@object-format=//p')
+GIT_DEFAULT_HASH=\${format:-sha1} "$git" init --quiet --template=
 refs=$("$git" bundle unbundle /bundle)
 [ "$(printf '%s\\n' "$refs" | wc -l)" = 1 ] || exit ${multipleRefsExit}
 commit=$("$git" rev-parse --verify "\${refs%% *}^{commit}")

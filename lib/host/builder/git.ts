@@ -16,7 +16,6 @@ export const plainAttributes = '* -text -eol -ident -filter -working-tree-encodi
 /** Overrides repository and user settings that could run code or alter files. */
 const settings = [
   ['core.hooksPath', '/dev/null'],
-  ['protocol.allow', 'never'],
   ['core.attributesFile', '/dev/null'],
   ['core.fsmonitor', 'false'],
   ['core.autocrlf', 'false'],
@@ -32,6 +31,8 @@ export function gitEnv(home: string): ReadonlyMap<string, string> {
     ['GIT_CONFIG_NOSYSTEM', '1'],
     ['GIT_CONFIG_GLOBAL', '/dev/null'],
     ['GIT_TERMINAL_PROMPT', '0'],
+    // Unlike a setting, this outranks a repository's own setting for one protocol.
+    ['GIT_ALLOW_PROTOCOL', 'none'],
     ['GIT_OPTIONAL_LOCKS', '0'],
     ['GIT_NO_REPLACE_OBJECTS', '1'],
     ['GIT_CONFIG_COUNT', String(settings.length)]
@@ -67,8 +68,12 @@ export async function makeBundle(from: GitBundleSource, options: GitBundleOption
   const { file, scratch, git = 'git' } = options
   await fs.mkdir(scratch, { recursive: true })
   try {
+    // A CI job often has a checkout of another user. Git before 2.38 takes this only from a file.
+    const GIT_CONFIG_GLOBAL = `${scratch}/.gitconfig`
+    await fs.writeFile(GIT_CONFIG_GLOBAL, '[safe]\ndirectory = *\n')
+    const ownEnv = { ...Object.fromEntries(gitEnv(scratch)), GIT_CONFIG_GLOBAL }
     const run = async (args: readonly string[], extraEnv: Env = {}): Promise<string> =>
-      await runGit(git, args, { ...Object.fromEntries(gitEnv(scratch)), ...extraEnv })
+      await runGit(git, args, { ...ownEnv, ...extraEnv })
     if (from.tag === 'folder') {
       const env = { GIT_DIR: `${scratch}/git`, GIT_WORK_TREE: from.folder }
       await commitFolder(
@@ -129,7 +134,10 @@ async function runGit(git: string, args: readonly string[], env: Env): Promise<s
     if (errnoOf(cause) === 'ENOENT') throw gitMissingError(cause)
     const stderr = cause instanceof Error && 'stderr' in cause ? String(cause.stderr).trim() : ''
     const facts = { isSilent: stderr === '' }
-    throw new OtaError('USAGE', `git: ${stderr.split('\n').at(-1) ?? ''}`, { cause, facts })
+    // Advice can follow the error, and warnings can precede it.
+    const lines = stderr.split('\n')
+    const reason = lines.findLast((line) => line.startsWith('fatal: ')) ?? lines.at(-1) ?? ''
+    throw new OtaError('USAGE', `git: ${reason}`, { cause, facts })
   }
 }
 

@@ -418,6 +418,23 @@ test('bundling and opening run no repository hooks or filters', { skip }, async 
   t.absent(existsSync(marker))
 })
 
+test('a SHA-256 repository of another user is bundled and opened', { skip }, async (t) => {
+  const folder = await t.tmp()
+  const repository = join(folder, 'repository')
+  writeSourceFiles(repository, sourceFiles)
+  git(repository, 'init', '--quiet', '--object-format=sha256')
+  git(repository, 'add', '.')
+  git(repository, 'commit', '--quiet', '--message', 'one')
+  const commit = git(repository, 'rev-parse', 'HEAD')
+  const program = join(folder, 'git')
+  const script = '#!/bin/sh\nGIT_TEST_ASSUME_DIFFERENT_OWNER=1 exec git "$@"\n'
+  writeFileSync(program, script, { mode: 0o755 })
+  const options = { file: join(folder, 'bundle'), scratch: join(folder, 'scratch'), git: program }
+  await makeBundle({ tag: 'git', repository, name: null }, options)
+  const { facts } = await openSource(newWorkspace(folder), options.file, null)
+  t.alike([facts.commit, commit.length], [commit, 64])
+})
+
 test('a missing git is CANNOT_BUILD', { skip: jail === null }, async (t) => {
   const folder = await t.tmp()
   writeFileSync(join(folder, 'bundle'), '# v2 git bundle\n')

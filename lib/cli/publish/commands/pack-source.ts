@@ -20,6 +20,7 @@ import { withPeer } from '../../../publisher/network/peer-session.ts'
 import { recipeData, recipeLines, sourceData } from '../review/source.ts'
 import { thisPlatform } from '../../../publisher/pack/platform.ts'
 import { applyExclusions } from '../../../core/artifact/exclude.ts'
+import { needsUpswell } from '../../../core/base/package-version.ts'
 import { findSecrets } from '../../../publisher/pack/secrets.ts'
 import {
   refuseIgnored,
@@ -31,6 +32,10 @@ import { noteExcluded, warnOfSecrets } from '../output/pack.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { artifactOf } from '../../../publisher/pack/pack.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
+
+
+const sha1Digits = 40
+const sha256Warning = `${needsUpswell('building from a SHA-256 repository', '0.35.0')}: an older node downloads the finished files, and an older builder cannot attest them`
 
 /**
  * `pack --source` and `pack --git`: bundles a source and validates it as builders will. `--into`
@@ -54,6 +59,7 @@ export async function packFromSource(context: CommandContext): Promise<CommandRe
     const { tree, manifest } = opened.checkout
     const secrets = await findSecrets(publisher.disk, tree, manifest)
     await checkSource(context, publisher, from, { manifest, secrets })
+    if (source.commit.length > sha1Digits) out.warn(sha256Warning)
     if (!context.dryRun) await cacheSource(publisher, source, { bundle, tree })
     const built =
       into === null
