@@ -11,11 +11,11 @@ import {
   applicableNotes,
   guessOf,
   isLikelyHttp,
-  mapCommands,
   webPort,
   type Guess,
   type Port
 } from './guess.ts'
+import { withLocalPrograms } from './package-manager.ts'
 import { guessFromProcfile } from './procfile.ts'
 import { guessNext } from './frameworks/next.ts'
 import { guessPythonWeb } from './frameworks/python-web.ts'
@@ -63,7 +63,7 @@ export async function detectApp(
   const found = declared ?? procfile ?? (await guessEntry(folder))
   if (found === null) return await detectProgram(folder, copied)
   const guess = declared ?? (await withPythonProject(folder, await withNodeProject(folder, found)))
-  return await withLocalProgram(folder, guess)
+  return await withLocalPrograms(folder, guess)
 }
 
 /** The script that `package.json` starts, or one with a usual name. */
@@ -110,15 +110,6 @@ async function detectProgram(
   if (guess !== null || (await hasSourceCode(folder))) return guess
   const hasFiles = (await filterAsync(names, (name) => folder.isFile(name))).length > 0
   return names.includes('index.html') || (hasFiles && programs.length === 0) ? 'data' : null
-}
-
-/** Hosting platforms put `node_modules/.bin` on the PATH, and nodes do not. */
-async function withLocalProgram(folder: AppFolder, guess: Guess): Promise<Guess> {
-  const resolve = async ([program = '', ...args]: readonly string[]): Promise<string[]> => {
-    const local = `./node_modules/.bin/${program}`
-    return [(await folder.has(local)) ? local : program, ...args]
-  }
-  return await mapCommands(guess, resolve)
 }
 
 /** Reads the port from the script's source. `command` is what `npm start` runs. */

@@ -1,6 +1,7 @@
 /** Suggests settings for a Node project. */
 import { filterAsync, type AppFolder } from '../app-folder.ts'
 import { applicableNotes, type Guess, type ProcessGuess } from '../guess.ts'
+import { installCommand } from '../package-manager.ts'
 import { withWorkers } from '../workers.ts'
 import { findHealthPath, healthCheck } from './health.ts'
 
@@ -44,7 +45,7 @@ export async function withNodeProject(
   const [missing] = await filterAsync(files, async (path) => !(await folder.has(path)))
   const notes = applicableNotes({
     [`${missing} is missing. Build the app before you release it.`]: missing !== undefined,
-    'Nodes install no packages. Run "npm ci --omit=dev" here, so that the release has node_modules.':
+    [`Nodes install no packages. Run "${await installCommand(folder)}" here, so that the release has node_modules, and ask for this suggestion again.`]:
       dependencies.length > 0 && !(await folder.has('node_modules'))
   })
   const known: Guess = {

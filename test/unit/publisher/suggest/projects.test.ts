@@ -32,6 +32,36 @@ function warningsOf(fields: object): string {
   return commandWarnings(decodeOtaJson(fromText(file))).join()
 }
 
+test('the package manager of the project installs, and is not needed on a node', async (t) => {
+  const scripts = { start: 'node server.js', jobs: 'a && b', 'db:migrate': 'knex migrate:latest' }
+  const app = (files: TreeSpec, fields: object = {}): TreeSpec => ({
+    'package.json': JSON.stringify({ scripts, dependencies: { knex: '3' }, ...fields }),
+    'server.js': '',
+    ...files
+  })
+  const knex = './node_modules/.bin/knex migrate:latest'
+  const Procfile = 'web: yarn start\nworker: pnpm run jobs --all\nrelease: yarn knex migrate:latest'
+  await check(t, [
+    [app({ 'package-lock.json': '' }), 'npm ci --omit=dev', knex, 'suggestion again'],
+    [app({}), 'npm install --omit=dev', '!npm ci'],
+    [app({ 'yarn.lock': '' }), 'yarn install --production', knex, '!npm ci'],
+    [app({ 'yarn.lock': '', '.yarnrc.yml': '' }), 'node-modules yarn workspaces focus'],
+    [app({ 'package-lock.json': '' }, { packageManager: 'yarn@4.9.1' }), 'yarn workspaces focus'],
+    [app({ 'pnpm-lock.yaml': '' }), 'pnpm install --prod', knex],
+    [app({ 'bun.lock': '' }), 'bun install --production'],
+    [
+      app({ Procfile, 'node_modules/.bin/knex': '' }),
+      'start: [node server.js]',
+      'npm run jobs -- --all',
+      knex,
+      '!yarn',
+      '!pnpm'
+    ],
+    [app({}, { scripts: { start: 'yarn build && node server.js' } }), 'A command runs yarn'],
+    [app({ Procfile: 'web: pnpm --filter web start' }), 'A command runs pnpm']
+  ])
+})
+
 test('Next.js and other Node projects', async (t) => {
   const scripts = {
     start: 'next start -p 3000',
