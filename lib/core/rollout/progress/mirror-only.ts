@@ -29,13 +29,10 @@ export function followsOthers({ self }: DecideInput, { known, rollout }: Release
 export function mirrorDelayMs(input: DecideInput, facts: ReleaseFacts): number {
   const { draw, policy } = facts.rollout
   const { nodeKey } = input.self
-  if (policy.plan.nodes > 1) return Infinity
+  if (followsOthers(input, facts)) return Infinity
   const reporters = reportersOf(facts.known.body)
   if (reporters === null || includesId(nodeKey, reporters)) return 0
-  const spreadMs = unreportedSpreadMs(policy)
-  // The wait for a verdict ends, because a mirror that is exported once for each release has none.
-  const verdictWaitMs = followsOthers(input, facts) ? spreadMs : 0
-  return verdictWaitMs + jitterMs({ draw, stage: 0, nodeKey }, spreadMs)
+  return jitterMs({ draw, stage: 0, nodeKey }, unreportedSpreadMs(policy))
 }
 
 /** Whether the node stops waiting for this release, because it may start a newer one on its own. */
@@ -55,5 +52,5 @@ export function mirrorWait(input: DecideInput, facts: ReleaseFacts, run: Run): W
   const delayMs = isAtMirror(input, run) ? mirrorDelayMs(input, facts) : 0
   if (delayMs === 0) return null
   const leftMs = delayMs === Infinity ? null : Math.max(0, run.seenMs + delayMs - input.nowMs)
-  return { kind: 'mirror', awaitsVerdict: followsOthers(input, facts), leftMs }
+  return { kind: 'mirror', leftMs }
 }

@@ -110,12 +110,10 @@ export function describeWait(wait: Wait, list = listNodes): string {
     case 'signers':
       return 'the signers decide whether it goes on'
     case 'mirror': {
-      const waiting = 'without peers, waiting for the mirror to say that the fleet has completed it'
-      if (wait.leftMs === null) return waiting
+      if (wait.leftMs === null)
+        return 'without peers, waiting for the mirror to say that the fleet has completed it'
       const left = formatTimeSpan(wait.leftMs)
-      return wait.awaitsVerdict
-        ? `${waiting}; without a verdict, this node installs it in ${left}`
-        : `no node reports on it, so this one installs it at a random time, in ${left}`
+      return `no node reports on it, so this one installs it at a random time, in ${left}`
     }
     default:
       return unreachable(wait)

@@ -80,7 +80,7 @@ export type Wait =
   /** Failures hold the rollout of an open network. `isRetried`: a second attempt may still end that. */
   | ({ readonly kind: 'signers'; readonly isRetried: boolean } & WaysOut)
   /** The node has only a mirror. It installs the release after `leftMs`, or else after a verdict. */
-  | { readonly kind: 'mirror'; readonly awaitsVerdict: boolean; readonly leftMs: number | null }
+  | { readonly kind: 'mirror'; readonly leftMs: number | null }
 
 export function waitOfKind<Kind extends Wait['kind']>(
   waits: readonly Wait[],

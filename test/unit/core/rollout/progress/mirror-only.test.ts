@@ -1,4 +1,4 @@
-/** A node with a mirror and no peer never goes before the fleet, and never waits for ever. */
+/** A node with a mirror and no peer never goes before the fleet, and waits for no verdict that cannot come. */
 import test from 'brittle'
 import { alloc, equal, fromHex, toHex, type Bytes } from '../../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
@@ -131,23 +131,19 @@ test('a node that loses its peers during a rollout follows the mirror', (t) => {
   }
 })
 
-test('a mirror that is exported once for each release updates the nodes beside one reporter', (t) => {
+test('beside one reporter, mirror nodes wait for its verdict however long that takes', (t) => {
   const fleet = new MirroredFleet(1, 4)
   const ext = reportersExtension([fleet.nodes[0]!.key])
-  for (let round = 0; round < 2; round++) {
+  for (const isBad of [true, false]) {
     const release = fleet.publish(1, { ext })
+    if (isBad) fleet.bad.add(toHex(release))
+    fleet.exportMirror()
+    fleet.run(12 * HOUR)
+    t.is(fleet.tried(release), 0, 'the mirror has no verdict')
     fleet.exportMirror()
     fleet.run(HOUR)
-    t.alike([fleet.running(release), fleet.tried(release)], [1, 0], 'a verdict may still come')
-    fleet.run(HOUR + 15 * MINUTE)
-    t.is(fleet.running(release), 5)
+    t.alike([fleet.running(release), fleet.tried(release)], isBad ? [0, 0] : [5, 4])
   }
-  const bad = fleet.publish(1, { ext })
-  fleet.bad.add(toHex(bad))
-  fleet.run(50 * MINUTE)
-  fleet.exportMirror()
-  fleet.run(3 * HOUR)
-  t.is(fleet.tried(bad), 0, 'a halt that arrives in time is obeyed')
 })
 
 test('if nobody reports, mirror nodes install a release at different times', (t) => {
