@@ -63,7 +63,7 @@ export interface Commit {
   readonly dropsRevocations?: boolean
   /** True if another sync can add nothing: the caller is still connected, or has found no peer. */
   readonly isSynced?: boolean
-  /** True if the user chose to stay offline. An outdated draft is then only warned of. */
+  /** True if the user chose to stay offline. An outdated trust is then only warned of. */
   readonly isAlone?: boolean
   /** Replaces what `syncNeedOf` says. */
   readonly need?: SyncNeed
@@ -218,7 +218,8 @@ async function checkAgain(
   checkAgainstHome(publisher, trustState, commit)
   const reason = whyOutdated(trustState, draft)
   if (reason !== null) {
-    if (commit.isAlone !== true) throw outdatedError(draft, reason)
+    // A later statement overrides any other outdated draft.
+    if (commit.isAlone !== true || draft.body.tag !== 'trust') throw outdatedError(draft, reason)
     operation.out.warn(outdatedError(draft, reason).message)
   }
   const change = trustChangeOf(publisher, trustState, draft)

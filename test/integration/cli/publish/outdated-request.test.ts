@@ -48,7 +48,8 @@ test('an outdated draft is not published', { timeout: 600_000 }, async (t) => {
       t.ok(stderr.includes(reason), reason)
       t.absent(await hasSigned(cli), 'nothing is stored')
       const alone = await run(cli, `${commit} --alone`)
-      t.ok(alone.code === null && alone.stderr.includes(reason), '--alone only warns')
+      t.is(alone.code, drop === '' ? 'OUTDATED_DRAFT' : null, '--alone only warns of a trust')
+      t.ok(alone.stderr.includes(reason))
     })
   )
 
