@@ -1,9 +1,10 @@
-import { read } from 'node:fs'
+import { constants, fstatSync, read, writeSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { alloc, concat, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { passphraseExample } from '../../core/base/shell.ts'
+import { listDescriptors } from './proc.ts'
 import { errnoOf } from './system-errors.ts'
 
 const readFd = promisify(read)
@@ -16,6 +17,7 @@ const AGAIN_MS = 20
  * result. Throws `USAGE` if it is not open and `OVER_LIMIT` above `max` bytes.
  */
 export async function readDescriptor(fd: number, max: number): Promise<Bytes> {
+  if (fd > 2 && isNodesOwn(fd)) throw unreadable(fd)
   let all = alloc(0)
   try {
     for (;;) {
@@ -43,13 +45,38 @@ async function readPart(fd: number): Promise<Bytes> {
     } catch (cause) {
       const errno = errnoOf(cause)
       if (errno === 'EOF') return alloc(0)
-      if (errno !== 'EAGAIN') {
-        throw new OtaError('USAGE', `descriptor ${fd} cannot be read`, {
-          hint: `open it in the shell, as in ${fd}<FILE; npx and npm pass on only descriptor 0, so there use: ${passphraseExample}`,
-          cause
-        })
-      }
+      if (errno !== 'EAGAIN') throw unreadable(fd, cause)
       await sleep(AGAIN_MS)
     }
   }
+}
+
+/**
+ * Node takes the low numbers that the shell has left free, for event counters and for pipes of which
+ * it holds both ends. Reading one of those would never end.
+ */
+function isNodesOwn(fd: number): boolean {
+  try {
+    const own = fstatSync(fd)
+    if ((own.mode & constants.S_IFMT) === 0) return true
+    return own.isFIFO() && listDescriptors('self').some((other) => writesTo(other, own.ino))
+  } catch {
+    return false
+  }
+}
+
+function writesTo(fd: number, pipe: number): boolean {
+  try {
+    const stat = fstatSync(fd)
+    return stat.isFIFO() && stat.ino === pipe && writeSync(fd, '') === 0
+  } catch {
+    return false
+  }
+}
+
+function unreadable(fd: number, cause?: unknown): OtaError {
+  return new OtaError('USAGE', `descriptor ${fd} cannot be read`, {
+    hint: `open it in the shell, as in ${fd}<FILE; npx and npm pass on only descriptor 0, so there use: ${passphraseExample}`,
+    cause
+  })
 }

@@ -1,5 +1,5 @@
 /** Creates, unlocks, imports and exports encrypted signing keys. */
-import { alloc, concat, copy, equal, type Bytes } from '../../core/base/bytes.ts'
+import { alloc, concat, copy, equal, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { buildAnchor } from '../../core/trust/draw.ts'
 import { isKey, keyPairFromSeed, sign, verify, type KeyPair } from '../../core/trust/keys.ts'
@@ -293,9 +293,25 @@ async function seal(
 }
 
 async function openBox(file: KeyFile, passphrase: Bytes): Promise<Bytes> {
-  const secret = await openSecret(file.box, passphrase, file.options)
-  if (secret !== null) return secret
+  const others = otherAccentForms(passphrase)
+  try {
+    for (const form of [passphrase, ...others]) {
+      const secret = await openSecret(file.box, form, file.options)
+      if (secret !== null) return secret
+    }
+  } finally {
+    for (const form of others) wipe(form)
+  }
   throw new OtaError('NO_PERMISSION', `wrong passphrase for key "${file.label}"`)
+}
+
+/** Keyboards and editors write a letter and its accent as one character or as two. */
+function otherAccentForms(passphrase: Bytes): readonly Bytes[] {
+  // A string cannot be wiped.
+  if (passphrase.every((byte) => byte < 0x80)) return []
+  const text = toText(passphrase)
+  const forms = new Set([text.normalize('NFC'), text.normalize('NFD')])
+  return [...forms].filter((form) => form !== text).map(fromText)
 }
 
 async function readKeyFile(publisher: PublisherContext, label: string): Promise<KeyFile> {
