@@ -110,7 +110,7 @@ export const verifyPerPeerPerSecondMax = 100
 export const journalLineBytesMax = 4 * KIB
 /** Size above which the journal is compacted, once no upgrade is in progress. */
 export const journalBytesMax = 256 * KIB
-/** `ota.json` or `params.json` at the top of a tree, or the recipe `ota-build.json`. */
+/** `ota.json`, the recipe `ota-build.json`, or `params.json` if the app declares parameters. */
 export const otaJsonBytesMax = 64 * KIB
 /** A plan, configuration, environment file, pack file, `.otaignore` or `.otaexec`. */
 export const userFileBytesMax = MIB

@@ -28,7 +28,7 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   const next = `start with: ${context.out.completeHints('ota-node run')}`
   if ((await disk.stat(file)) !== null) {
     await checkExistingConfig(context, request)
-    return context.out.conclude('join', data, `joined ${short} already; ${next}`)
+    return context.out.conclude('join', data, `already configured for network ${short}; ${next}`)
   }
   if (context.dryRun) return context.out.conclude('join', data, `would write ${file}`)
   const lines = [
@@ -39,7 +39,7 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   if (context.home !== null) await createHome(resolve(context.home))
   await disk.makeFolder(resolve(file, '..'))
   await disk.writeDurable(file, fromText(`${lines.join('\n')}\n`))
-  return context.out.conclude('join', data, `joined ${short}; ${next}`)
+  return context.out.conclude('join', data, `saved the configuration for network ${short}; ${next}`)
 }
 
 /** An existing configuration is never rewritten, so it must already match the request. */

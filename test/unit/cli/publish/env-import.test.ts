@@ -113,6 +113,11 @@ test("a developer's file keeps its values, with a warning where programs disagre
   t.ok(read('PORT=3000\n').said.endsWith('sets no variable'))
 })
 
+test('only a comment on the line of a YAML value causes a warning', (t) => {
+  t.is(read('A: one\n  # why\nB: two\n\n    # more\n').said, '')
+  t.ok(read('A: one #two\n  # why\n').said.includes('the value of A ends before #'))
+})
+
 test('JSON and YAML keep the text of their values, and other structures are refused', (t) => {
   const account = '{"key":"one\\ntwo"}'
   for (const [text, env] of [

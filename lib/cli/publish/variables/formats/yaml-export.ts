@@ -27,7 +27,7 @@ export function readYamlExport(text: string): Imported {
     if (!/^[A-Za-z_]\w*$/.test(name)) return refusal(line, 'expected NAME: value')
     if (!isScalar(value) || (value.type === 'PLAIN' && ['~', 'null'].includes(value.source)))
       return refusal(line, `the value of ${name} is not a string; ${useJson}`)
-    if (value.type === 'PLAIN' && value.comment !== undefined)
+    if (value.type === 'PLAIN' && /^[ \t]+#/.test(text.slice(value.range[1])))
       warnings.push({ line, text: `the value of ${name} ends before #, which starts a comment` })
     variables.push({ name, value: value.source, line })
   }
