@@ -1,3 +1,4 @@
+import { ignoreDebugSignal } from '../../system/debug-signal.ts'
 import { isRaw } from '../raw-socket.ts'
 import type { Split } from '../split.ts'
 import { Assets } from './assets.ts'
@@ -11,6 +12,7 @@ import { HoldProxy } from './proxy.ts'
 const proxy = new HoldProxy()
 const reportMs = 200
 let lastReported = ''
+ignoreDebugSignal()
 
 process.on('message', (message: unknown, socket: unknown) => {
   if (typeof message !== 'object' || message === null) return
