@@ -20,6 +20,7 @@ import {
 import { coreCipher, cryptBlock } from '../../../../lib/core/trust/private/core-cipher.ts'
 import {
   cover,
+  decodeSlotKeys,
   deriveSlotKeys,
   encodeSlotKeys,
   treeSeedOf
@@ -36,10 +37,10 @@ const { signer, invite, record, release, message } = JSON.parse(
   readFileSync('fixtures/records/private.json', 'utf8')
 ) as {
   signer: Hex<'seed' | 'key' | 'convertedReader' | 'derivedReader'>
-  invite: Hex<'seed' | 'key' | 'treeSeed' | 'slotKeys'> &
+  invite: Hex<'seed' | 'key' | 'treeSeed' | 'slotKeys' | 'channelSlotKeys'> &
     Record<'slots' | 'slot', number> &
     Record<'revoked' | 'cover', number[]>
-  record: Hex<'secret' | 'earlierSecret' | 'senderSeed' | 'bytes' | 'part'>
+  record: Hex<'secret' | 'earlierSecret' | 'senderSeed' | 'bytes' | 'part' | 'withoutRevocations'>
   release: Hex<'releaseKey' | 'plainCore' | 'coreKey' | 'encryptedCore' | 'envelope'> &
     Record<'plainBlocks' | 'encryptedBlocks', string[]>
   message: Hex<'plaintext' | 'sealed'>
@@ -85,6 +86,15 @@ test('a key record', (t) => {
     openGroupSecrets(decodeKeyRecord(part.bytes), deriveSlotKeys(file, slot)).map(toHex)
   t.alike(open(invite.slot), [record.secret, record.earlierSecret])
   t.alike(revoked.flatMap(open), [])
+
+  const whole = { ...content, invites: content.invites.map((one) => ({ ...one, revoked: [] })) }
+  const unrevoked = sealRecord(whole, fromHex(record.senderSeed))
+  t.is(toHex(encodeKeyRecord(unrevoked)), record.withoutRevocations)
+  const keys = deriveSlotKeys(file, invite.slot)
+  const limited = { ...keys, seeds: keys.seeds.slice(1), channel: 'staging', channelSecrets: [seed] }
+  t.is(toHex(encodeSlotKeys(limited)), invite.channelSlotKeys)
+  const stored = decodeSlotKeys(fromHex(invite.channelSlotKeys))!
+  t.alike(openGroupSecrets(unrevoked, stored).map(toHex), [record.secret, record.earlierSecret])
 })
 
 test('an encrypted core and its envelope', (t) => {
