@@ -4,7 +4,11 @@ import test, { type TestContext } from 'brittle'
 import { decodeInviteFile } from '../../lib/core/records/signer-exchange.ts'
 import { limitToChannel } from '../../lib/core/trust/private/channel-boxes.ts'
 import { currentGroup } from '../../lib/core/trust/private/current-group.ts'
-import { decodeSlotKeys, deriveSlotKeys, encodeSlotKeys } from '../../lib/core/trust/private/key-tree.ts'
+import {
+  decodeSlotKeys,
+  deriveSlotKeys,
+  encodeSlotKeys
+} from '../../lib/core/trust/private/key-tree.ts'
 import { openValues } from '../../lib/core/trust/private/variable-values.ts'
 import type { TrustState } from '../../lib/core/trust/state/trust-state.ts'
 import { channelChanges } from '../../lib/core/trust/state/variable-changes.ts'
@@ -107,7 +111,13 @@ test('a node keeps only the keys of its channel, and reads it after any rekey', 
   await run('invite', '-o', 'file:single.invite')
   await run('invite', '--env', 'stable', '--env', 'staging', '-o', 'file:both.invite')
   const before = await state()
-  const slots = [['first.invite', 0], ['large.invite', 7], ['large.invite', 65_534], ['single.invite', 0], ['both.invite', 0]] as const
+  const slots = [
+    ['first.invite', 0],
+    ['large.invite', 7],
+    ['large.invite', 65_534],
+    ['single.invite', 0],
+    ['both.invite', 0]
+  ] as const
   const stored = slots.map(([invite, slot]) =>
     encodeSlotKeys(limitToChannel(before, keysOf(invite, slot), 'staging')!)
   )
@@ -122,7 +132,11 @@ test('a node keeps only the keys of its channel, and reads it after any rekey', 
       channelChanges(after, channel).changes.map(
         ({ body }) => openValues(after, body, decodeSlotKeys(bytes)!)?.[0] ?? null
       )
-    t.alike([read('staging'), read('stable')], [['first', 'later'], [null]], slots[index]!.join(':'))
+    t.alike(
+      [read('staging'), read('stable')],
+      [['first', 'later'], [null]],
+      slots[index]!.join(':')
+    )
   }
 })
 

@@ -95,7 +95,9 @@ function compile(
   return (path) => {
     const found = rules.test(byteWise(path))
     // A folder and a file in it can be written in different forms.
-    return (found.ignored || found.unignored ? found : rules.test(byteWise(path.normalize())))[verdict]
+    return (found.ignored || found.unignored ? found : rules.test(byteWise(path.normalize())))[
+      verdict
+    ]
   }
 }
 

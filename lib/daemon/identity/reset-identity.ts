@@ -157,7 +157,11 @@ async function enrol(
       slot: claim.slot,
       nowMs: clock.wallMs()
     })
-    await writeSlotKeys(disk, join(home, 'daemon', 'keys'), deriveSlotKeys(claim.invite, claim.slot))
+    await writeSlotKeys(
+      disk,
+      join(home, 'daemon', 'keys'),
+      deriveSlotKeys(claim.invite, claim.slot)
+    )
     await disk.writeDurable(keyPath(home, 'membership'), fromText(`${toZ32(membership)}\n`))
   }
   await saveKeyBackup(disk, home)

@@ -22,8 +22,8 @@ export async function acceptGrant(
   })
   if (own !== null && equal(own.wire, membership.wire)) return
   await keyWrites.run(async () => {
-  await writeSlotKeys(disk, join(home, 'daemon', 'keys'), slotKeys)
-  await disk.writeDurable(keyPath(home, 'membership'), fromText(`${toZ32(membership.wire)}\n`))
-  await saveKeyBackup(disk, home)
-})
+    await writeSlotKeys(disk, join(home, 'daemon', 'keys'), slotKeys)
+    await disk.writeDurable(keyPath(home, 'membership'), fromText(`${toZ32(membership.wire)}\n`))
+    await saveKeyBackup(disk, home)
+  })
 }

@@ -60,10 +60,10 @@ async function renew(context: DaemonContext, own: Membership): Promise<boolean> 
   const claim = { pair: identity.pair, slot, nowMs: Math.min(nowMs, certificate.issuedMs) }
   const membership = claimSlot(file, random, claim)
   await keyWrites.run(async () => {
-  await openSlotKeys(disk, join(home, 'daemon', 'keys'), membership, file)
-  await disk.writeDurable(keyPath(home, 'membership'), fromText(`${toZ32(membership)}\n`))
-  await saveKeyBackup(disk, home)
-})
+    await openSlotKeys(disk, join(home, 'daemon', 'keys'), membership, file)
+    await disk.writeDurable(keyPath(home, 'membership'), fromText(`${toZ32(membership)}\n`))
+    await saveKeyBackup(disk, home)
+  })
   const why = isMisdated
     ? 'its certificate was dated in the future'
     : `slot ${certificate.slot} is claimed by another node or revoked`

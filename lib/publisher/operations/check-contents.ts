@@ -94,7 +94,12 @@ export async function refuseIgnored(
   const ignored = await findIgnored(disk, { folder, manifest, programs, assets, isChosen })
   if (ignored.length === 0) return
   const before = await publishedPaths(operation, earlier, contents.artifact)
-  const { known, added } = compareWithLast({ ignored, all: contentPaths(manifest), before, isChosen })
+  const { known, added } = compareWithLast({
+    ignored,
+    all: contentPaths(manifest),
+    before,
+    isChosen
+  })
   if (known.length > 0) {
     const text = `publishing what git ignores, as the last release did: ${namesOf(known)}`
     out.warn(`${text}\n${ignoreLines(folder, known)}`)

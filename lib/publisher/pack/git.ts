@@ -125,8 +125,18 @@ interface GitResult {
  */
 function run({ path, top }: Place, args: readonly string[], input = ''): Promise<GitResult> {
   const inherited = Object.entries(process.env).filter(([name]) => !hookVariables.test(name))
-  const env = { ...Object.fromEntries(inherited), LC_ALL: 'C', GIT_OPTIONAL_LOCKS: '0', GIT_ALLOW_PROTOCOL: 'none' }
-  const settings = [`--git-dir=${join(top, '.git')}`, `--work-tree=${top}`, '-c', 'core.fsmonitor=false']
+  const env = {
+    ...Object.fromEntries(inherited),
+    LC_ALL: 'C',
+    GIT_OPTIONAL_LOCKS: '0',
+    GIT_ALLOW_PROTOCOL: 'none'
+  }
+  const settings = [
+    `--git-dir=${join(top, '.git')}`,
+    `--work-tree=${top}`,
+    '-c',
+    'core.fsmonitor=false'
+  ]
   return new Promise((done) => {
     // Windows would prefer a git.exe in the child's working folder.
     const options = { env, maxBuffer: Infinity }

@@ -44,7 +44,10 @@ export function foldersOf(path: string): readonly string[] {
 }
 
 /** Choosing a folder above the ignored path does not choose what git ignores in it. */
-export function isAskedFor({ path, root }: IgnoredFile, isChosen: PackedFolder['isChosen']): boolean {
+export function isAskedFor(
+  { path, root }: IgnoredFile,
+  isChosen: PackedFolder['isChosen']
+): boolean {
   return [...foldersOf(path), path].some((one) => one.length >= root.length && isChosen(one))
 }
 
@@ -126,7 +129,9 @@ async function rootsByGit(git: GitFolder, paths: readonly string[]): Promise<Roo
   const listed = new Set((await git.ignoredFiles()).map((path) => path.normalize()))
   const ignored = paths.filter((path) => listed.has(pythonSourceOf(path).normalize()))
   if (ignored.length === 0) return new Map()
-  const tracked = new Set((await git.trackedFiles()).flatMap((path) => ancestorFolders(path.normalize())))
+  const tracked = new Set(
+    (await git.trackedFiles()).flatMap((path) => ancestorFolders(path.normalize()))
+  )
   const above = [...new Set(ignored.flatMap(ancestorFolders))]
   const folders = await git.ignoredAmong(above.filter((one) => !tracked.has(one.normalize())))
   return withRoots(ignored, (one) => folders.has(one.slice(0, -1)))

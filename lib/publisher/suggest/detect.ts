@@ -7,14 +7,7 @@ import { guessDjango } from './frameworks/django.ts'
 import { guessLaravel } from './frameworks/laravel.ts'
 import { withNodeProject } from './frameworks/node.ts'
 import { guessRails } from './frameworks/rails.ts'
-import {
-  applicableNotes,
-  guessOf,
-  isLikelyHttp,
-  webPort,
-  type Guess,
-  type Port
-} from './guess.ts'
+import { applicableNotes, guessOf, isLikelyHttp, webPort, type Guess, type Port } from './guess.ts'
 import { withLocalPrograms } from './package-manager.ts'
 import { guessFromProcfile } from './procfile.ts'
 import { guessNext } from './frameworks/next.ts'

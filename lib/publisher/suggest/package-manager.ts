@@ -19,7 +19,9 @@ export async function installCommand(folder: AppFolder): Promise<string> {
   const names = await folder.list()
   const hasNpmLock = names.includes('package-lock.json') || names.includes('npm-shrinkwrap.json')
   const found = managers.find(([name, locks]) =>
-    declared === undefined ? !hasNpmLock && locks.some((lock) => names.includes(lock)) : name === declared
+    declared === undefined
+      ? !hasNpmLock && locks.some((lock) => names.includes(lock))
+      : name === declared
   )
   if (found === undefined) return `npm ${hasNpmLock ? 'ci' : 'install'} --omit=dev`
   const isBerry = Number.parseInt(version) > 1 || names.includes('.yarnrc.yml')

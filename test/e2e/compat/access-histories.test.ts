@@ -17,7 +17,12 @@ const first = Number(process.env['TEST_SEED'] ?? 1) * count
 
 test('old and new nodes keep every revocation', { timeout: (count + 4) * 120_000 }, async (t) => {
   const build = await released(lastRelease)
-  const modules = ['authority/authority', 'trust/queries/state-digest', 'trust/membership', 'trust/private/variable-values']
+  const modules = [
+    'authority/authority',
+    'trust/queries/state-digest',
+    'trust/membership',
+    'trust/private/variable-values'
+  ]
   const loaded = await Promise.all(modules.map((path) => load<Partial<NodeCode>>(build, path)))
   const old = Object.assign({ name: 'old' }, ...loaded) as NodeCode
   let outlasting = 0

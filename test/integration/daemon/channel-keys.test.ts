@@ -37,16 +37,25 @@ async function found(t: TestContext) {
   for (const channel of ['stable', 'staging']) await set(channel)
   /** Returns what the keys on the disk can read afterwards, by any program. */
   const start = async (channel: string, flags = {}): Promise<readonly string[]> => {
-    const { config } = await readConfig({ file, named: false, env: {}, flags: { channel, ...flags } })
+    const { config } = await readConfig({
+      file,
+      named: false,
+      env: {},
+      flags: { channel, ...flags }
+    })
     const context = await openDaemonContext(home, config, noop)
     await checkChannelKeys(context)
     await limitChannelKeys(context).close()
     const { trustState } = context.authority
     const texts = ['slot-keys', 'backup'].map((name) =>
-      readFileSync(join(home, 'daemon/keys', name), 'utf8').split(',').at(-1)!
+      readFileSync(join(home, 'daemon/keys', name), 'utf8')
+        .split(',')
+        .at(-1)!
     )
     const values = texts.flatMap((text) =>
-      allChanges(trustState).flatMap(({ body }) => openValues(trustState, body, parseSlotKeys(text)!) ?? [])
+      allChanges(trustState).flatMap(
+        ({ body }) => openValues(trustState, body, parseSlotKeys(text)!) ?? []
+      )
     )
     return [...new Set(values)].toSorted()
   }
@@ -65,11 +74,23 @@ test('without its invite, a node reads only the channel that it has joined', asy
   const settings = readFileSync(file, 'utf8')
   const setup = (channel: string) => {
     const text = `channel = "${channel}"\n${settings}`
-    return prepareHome(realDisk(), { home, file, text, env: null, user: null, invite: given, slot: null })
+    return prepareHome(realDisk(), {
+      home,
+      file,
+      text,
+      env: null,
+      user: null,
+      invite: given,
+      slot: null
+    })
   }
   const keys = readFileSync(join(home, 'daemon/keys/slot-keys'), 'utf8')
   await setup('stable')
-  t.is(readFileSync(join(home, 'daemon/keys/slot-keys'), 'utf8'), keys, 'a repeated setup adds no key')
+  t.is(
+    readFileSync(join(home, 'daemon/keys/slot-keys'), 'utf8'),
+    keys,
+    'a repeated setup adds no key'
+  )
   await setup('staging')
   t.alike(await start('staging'), ['staging'])
 })

@@ -86,6 +86,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/library/notices.test.ts',
   'test/unit/library/subscribe/connect.test.ts',
   'test/unit/net/feed/bundle.test.ts',
+  'test/unit/publisher/pack/ignored-paths.test.ts',
   'test/unit/publisher/secret-wiping.test.ts',
   'test/unit/publisher/sim/pace.test.ts',
   'test/unit/publisher/sim/traffic.test.ts'

@@ -33,7 +33,6 @@ import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { artifactOf } from '../../../publisher/pack/pack.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
 
-
 const sha1Digits = 40
 const sha256Warning = `${needsUpswell('building from a SHA-256 repository', '0.35.0')}: an older node downloads the finished files, and an older builder cannot attest them`
 

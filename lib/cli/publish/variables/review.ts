@@ -19,17 +19,25 @@ const shownMax = 8
 
 export function readerLines(out: Output, trustState: TrustState | null, channel: string): string[] {
   const readers = trustState && readersOf(trustState, channel)
-  if (trustState === null || readers === null) return ['readers: unknown, since this home lacks the key record']
+  if (trustState === null || readers === null)
+    return ['readers: unknown, since this home lacks the key record']
   const { signers, invites, excluded } = readers
   const listed = (keys: readonly Uint8Array[]): string =>
     `${pluralize(keys.length, 'invite')} (${listFirst(
       keys.map((key) => out.id(key)),
       shownMax
     )})`
-  const servers = invites.length === 0 ? 'no node yet' : `the holders of ${listed(invites)}, and their nodes on ${channel}`
+  const servers =
+    invites.length === 0
+      ? 'no node yet'
+      : `the holders of ${listed(invites)}, and their nodes on ${channel}`
   return [
     `readable by: ${signers.map(escapeText).join(', ')}; ${servers}`,
-    ...(awaitsRekey(trustState, channel) ? ['also readable by: the nodes of other channels, until an enroller runs "ota-publish rekey"'] : []),
+    ...(awaitsRekey(trustState, channel)
+      ? [
+          'also readable by: the nodes of other channels, until an enroller runs "ota-publish rekey"'
+        ]
+      : []),
     ...(excluded.length > 0 ? [`not readable by: the nodes of ${listed(excluded)}`] : [])
   ]
 }

@@ -10,7 +10,13 @@ import { hash } from '../hash.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { box, boxPairFromSeed, openBox, type BoxPair } from './box.ts'
 import { heldRecords } from './held-records.ts'
-import { channelSecretsMax, nodeSeed, rootNode, type ChannelSlotKeys, type SlotKeys } from './key-tree.ts'
+import {
+  channelSecretsMax,
+  nodeSeed,
+  rootNode,
+  type ChannelSlotKeys,
+  type SlotKeys
+} from './key-tree.ts'
 import { needsRoot, NONCE, split, type InviteSecret, type ReaderSecret } from './record-boxes.ts'
 
 const channelTag = fromText('upswell/channel-key/1')

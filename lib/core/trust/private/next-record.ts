@@ -25,7 +25,13 @@ import type { KnownRelease } from '../state/known-statement.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { toShortZ32 } from '../z32.ts'
 import { boxPairFromSeed, type BoxPair } from './box.ts'
-import { currentGroup, listedInvites, revokedSlots, rootlessInvites, type Revocation } from './current-group.ts'
+import {
+  currentGroup,
+  listedInvites,
+  revokedSlots,
+  rootlessInvites,
+  type Revocation
+} from './current-group.ts'
 import { issueVersions } from './exposed-invites.ts'
 import { heldRecords, type HeldRecord } from './held-records.ts'
 import { deriveSlotKeys, treeSeedOf } from './key-tree.ts'

@@ -41,9 +41,7 @@ export function sealRecord(content: RecordContent, senderSeed: Bytes): KeyRecord
     signers: content.signers.map((reader) => ({ reader, box: secretFor(reader) })),
     invites: content.invites.map(({ treeSeed, ...entry }) => ({
       ...entry,
-      boxes: nodesOf(entry).map((node) =>
-        secretFor(boxPairFromSeed(nodeSeed(treeSeed, node)).key)
-      )
+      boxes: nodesOf(entry).map((node) => secretFor(boxPairFromSeed(nodeSeed(treeSeed, node)).key))
     })),
     enrollers: content.enrollers.map((reader) => ({
       reader,

@@ -1,6 +1,14 @@
 /** Tests that nothing which git ignores is packed, unless it is a build's output or was asked for. */
 import { execFileSync } from 'node:child_process'
-import { appendFileSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync
+} from 'node:fs'
 import { dirname } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import {
@@ -121,7 +129,13 @@ async function wrapGit(t: TestContext, script: string): Promise<void> {
 }
 
 test('the answer is the same when git cannot be asked', async (t) => {
-  const paths = ['web/dump.sql', 'web/seed/keep.sql', 'web/logs/a', 'web/lib/logs/a', 'web/a[1]/x.csv']
+  const paths = [
+    'web/dump.sql',
+    'web/seed/keep.sql',
+    'web/logs/a',
+    'web/lib/logs/a',
+    'web/a[1]/x.csv'
+  ]
   const { signers, write, refused } = await checkout(t, '*.sql /web/logs/ /stage', paths)
   for (const folder of ['web', 'stage']) signers.writeBuild(`app/${folder}`, '1.0.0')
   write('web/seed/.gitignore', '\uFEFF# kept\r\n!keep.sql\r\n')
@@ -187,8 +201,13 @@ test('an accent matches in either form', async (t) => {
 })
 
 test('a file of the last release opens its folder to no other', async (t) => {
-  const { signers, write } = await checkout(t, '/data', ['data/geo.txt', 'data/table-1.js', 'up/1.png'])
-  const release = () => signers.run('a', 'release', 'file:app', '--plan', 'fast', '--alone', '--yes')
+  const { signers, write } = await checkout(t, '/data', [
+    'data/geo.txt',
+    'data/table-1.js',
+    'up/1.png'
+  ])
+  const release = () =>
+    signers.run('a', 'release', 'file:app', '--plan', 'fast', '--alone', '--yes')
   await signers.must('a', 'init', '--name', 'demo', '--solo', ...loopback)
   write('.otaignore', '.git\n!/data/geo.txt\n!/data/table-1.js\n')
   t.is((await release()).exit, 0)
@@ -219,7 +238,8 @@ test("release only warns of the paths that its channel's last release had", asyn
   const first = await release()
   t.is(first.exit, 0, first.stderr)
   write('.gitignore', '/www\n*.sql')
-  for (const name of ['app-2.js', 'page-BxKqPwLm.css.gz', 'img/logo.5f3a9c.png']) write(`www/${name}`)
+  for (const name of ['app-2.js', 'page-BxKqPwLm.css.gz', 'img/logo.5f3a9c.png'])
+    write(`www/${name}`)
   signers.writeBuild('app', '1.0.1')
   t.is(errorOf(await release('--channel', 'other')), `${refusal}www/`)
   const warned = await release()

@@ -21,15 +21,19 @@ test('a key opens whether its accents are composed or not', async (t) => {
   }
 })
 
-test('no descriptor that the shell has not opened hangs', { skip: process.platform !== 'linux' }, (t) => {
-  const script = `
+test(
+  'no descriptor that the shell has not opened hangs',
+  { skip: process.platform !== 'linux' },
+  (t) => {
+    const script = `
     const { readDescriptor } = await import('./dist/lib/host/system/read-descriptor.js')
     for (let fd = 3; fd < 40; fd++) {
       const text = await readDescriptor(fd, 100).then((bytes) => String(Buffer.from(bytes)), () => '')
       if (text !== '') console.log(fd, text)
     }`
-  const line = `printf secret | "$0" -e "$1" 7<&0`
-  const options = { encoding: 'utf8', timeout: 60_000 } as const
-  const { status, stdout } = spawnSync('sh', ['-c', line, process.execPath, script], options)
-  t.alike([status, stdout], [0, '7 secret\n'])
-})
+    const line = `printf secret | "$0" -e "$1" 7<&0`
+    const options = { encoding: 'utf8', timeout: 60_000 } as const
+    const { status, stdout } = spawnSync('sh', ['-c', line, process.execPath, script], options)
+    t.alike([status, stdout], [0, '7 secret\n'])
+  }
+)

@@ -91,7 +91,12 @@ test('a key record', (t) => {
   const unrevoked = sealRecord(whole, fromHex(record.senderSeed))
   t.is(toHex(encodeKeyRecord(unrevoked)), record.withoutRevocations)
   const keys = deriveSlotKeys(file, invite.slot)
-  const limited = { ...keys, seeds: keys.seeds.slice(1), channel: 'staging', channelSecrets: [seed] }
+  const limited = {
+    ...keys,
+    seeds: keys.seeds.slice(1),
+    channel: 'staging',
+    channelSecrets: [seed]
+  }
   t.is(toHex(encodeSlotKeys(limited)), invite.channelSlotKeys)
   const stored = decodeSlotKeys(fromHex(invite.channelSlotKeys))!
   t.alike(openGroupSecrets(unrevoked, stored).map(toHex), [record.secret, record.earlierSecret])

@@ -27,11 +27,19 @@ test('with and without a repository, the ignored files are those of git', async 
   }
   git('init', '--quiet')
   const manifest = { entries } as unknown as Manifest
-  const options = { folder: `${top}/app`, manifest, programs: [], assets: [], isChosen: () => false }
+  const options = {
+    folder: `${top}/app`,
+    manifest,
+    programs: [],
+    assets: [],
+    isChosen: () => false
+  }
   let count = 0
   for (let round = 0; round < 25; round++) {
     const lists = ['../', ...folders].map((folder) => {
-      const lines = [0, 1].filter(() => random.next() < 0.5).map(() => pick(['', '', '!']) + pick(patterns))
+      const lines = [0, 1]
+        .filter(() => random.next() < 0.5)
+        .map(() => pick(['', '', '!']) + pick(patterns))
       writeFileSync(`${top}/app/${folder}.gitignore`, lines.join('\n'))
       return `${folder}: ${lines.join(' ')}`
     })
@@ -50,7 +58,15 @@ test('with and without a repository, the ignored files are those of git', async 
 })
 
 test('no last release lets a new file pass that is not a hashed asset', (t) => {
-  const names = ['geo.txt', 'dump-1.sql', 'keys.js', 'users-2.json', '3.zip', 'app-4.js', 'up/5.png']
+  const names = [
+    'geo.txt',
+    'dump-1.sql',
+    'keys.js',
+    'users-2.json',
+    '3.zip',
+    'app-4.js',
+    'up/5.png'
+  ]
   const candidates = names.flatMap((name) => [`data/${name}`, `www/${name}`])
   const wrong: string[] = []
   let passed = 0
@@ -67,7 +83,8 @@ test('no last release lets a new file pass that is not a hashed asset', (t) => {
     for (const { path, root } of ignored) {
       const script = `${root}app-4.js`
       const isBuilt = /\d\.(?:js|png)$/.test(path) && before.includes(script) && !isChosen(script)
-      if (isRefused(path) === (before.includes(path) || isBuilt)) wrong.push(`${path} after ${before.join()}`)
+      if (isRefused(path) === (before.includes(path) || isBuilt))
+        wrong.push(`${path} after ${before.join()}`)
       if (isBuilt && !before.includes(path)) passed++
     }
     wrong.push(...all.filter((path) => isChosen(path) && isRefused(path)))
