@@ -122,7 +122,14 @@ export class Deployer extends Resource {
     const variablesOf = (release: string) => options.variables?.for(release, this.#state) ?? []
     const findMissingDisk = async (release: string) => await this.persistDisk.faultOf(release)
     const context = { clock, disk, log, home: this.home }
-    this.writes = this.own(new WriteMonitor({ ...context, emit: (event) => this.#emit(event) }))
+    this.writes = this.own(
+      new WriteMonitor({
+        ...context,
+        emit: (event) => this.#emit(event),
+        copyData: () => this.copies.beforeOverlap(),
+        launcher: () => this.#launcher()
+      })
+    )
     const own = {
       writes: this.writes,
       launcherAge: () => this.#launcherAge,
@@ -163,6 +170,7 @@ export class Deployer extends Resource {
         ...parts,
         adoptFiles: (release) => this.#files.prepareToRun(release, { isUpgrade: true }),
         isRollback: (release) => isRollbackPlan(options.release(release)?.policy),
+        findSharedData: (release) => this.writes.findSharedData(release),
         awaitOldProcesses: (timeMs) => this.furtherProcesses.awaitReplaced(timeMs)
       })
     )

@@ -46,6 +46,17 @@ export interface TcpListener {
   readonly uid: number
 }
 
+export interface OpenFile {
+  /** Its entry below `/proc`. */
+  readonly link: string
+  /** Its path, as the process sees it. */
+  readonly target: string
+  /** The `O_*` flags. */
+  readonly flags: number
+  /** The strongest lock that the process holds on it. */
+  readonly lock: 'shared' | 'exclusive' | null
+}
+
 /** `USER_HZ` is 100 on every architecture that Node supports. */
 const tickMs = 10
 
@@ -83,6 +94,19 @@ export function readDescriptorTargets(pid: Pid): readonly string[] | null {
     if (errnoOf(error) === null) throw error
     return errnoOf(error) === 'EACCES' ? null : []
   }
+}
+
+/** The descriptors of a process that have a path, apart from its standard streams. */
+export function readOpenFiles(pid: number): readonly OpenFile[] {
+  return listDescriptors(pid).flatMap((fd) => {
+    const link = `/proc/${pid}/fd/${fd}`
+    const target = fd > 2 ? unlessUnreadable(() => readlinkSync(link)) : null
+    if (!target?.startsWith('/')) return []
+    const info = readProc(`${pid}/fdinfo/${fd}`)
+    const isExclusive = /^lock:.* WRITE /m.test(info)
+    const lock = isExclusive ? 'exclusive' : /^lock:/m.test(info) ? 'shared' : null
+    return [{ link, target, flags: Number.parseInt(field(info, 'flags') ?? '0', 8), lock }]
+  })
 }
 
 function readTarget(link: string): readonly string[] {

@@ -17,6 +17,8 @@ export interface Guess {
   /** Those beside `start`, by name. */
   readonly processes?: Readonly<Record<string, ProcessGuess>>
   readonly persist?: Partial<Persist>
+  /** The persistent folders in which the framework gives each file a name of its own. */
+  readonly sharedFolders?: readonly string[]
   readonly writable?: readonly string[]
   /** Folders of front-end files, by URL path. */
   readonly assets?: Readonly<Record<string, string>>

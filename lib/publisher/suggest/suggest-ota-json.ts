@@ -77,12 +77,13 @@ function shortForm(name: string, guess: Guess): object | null {
   if (!isWebApp(guess) || health === undefined || health.headers !== undefined) return null
   const listen = addressOf(guess)
   const isImplied = hasFiles(guess) === (persist !== undefined || data === 'state')
+  const handover = { ...(!isImplied && defaultClass(hasFiles(guess))), ...sharedField(guess) }
   return {
     name,
     ...commandFields(guess),
     ...(listen !== `127.0.0.1:${defaultPort}` && { listen }),
     health: health.path,
-    ...(!isImplied && { handover: defaultClass(hasFiles(guess)) }),
+    ...(Object.keys(handover).length > 0 && { handover }),
     ...folderFields(guess),
     ...(data === 'state' && { state: { class: stateClasses[data] } })
   }
@@ -98,7 +99,11 @@ function fullForm(name: string, guess: Guess): object {
     ...(address !== null && { listen: [{ name: 'http', default: address }] }),
     ...(isWebApp(guess) && { health: { probe: probeOf(guess) } }),
     ...(port.tag === 'proxied' && {
-      handover: { ...defaultClass(hasFiles(guess)), proxy: port.isHttp ? 'hold' : 'bytes' }
+      handover: {
+        ...defaultClass(hasFiles(guess)),
+        ...sharedField(guess),
+        proxy: port.isHttp ? 'hold' : 'bytes'
+      }
     }),
     ...folderFields(guess),
     state: { class: stateClasses[data] }
@@ -122,6 +127,10 @@ function commandFields({
     ...(release && { release: { run: release } }),
     ...(Object.keys(env).length > 0 && { env })
   }
+}
+
+function sharedField({ sharedFolders }: Guess): object {
+  return sharedFolders ? { sharedFolders } : {}
 }
 
 function folderFields({ assets, persist, writable }: Guess): object {

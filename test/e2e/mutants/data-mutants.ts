@@ -6,7 +6,7 @@ const forms = 'core/records/ota-json/editor-forms.js'
 export const dataMutants: Readonly<Record<string, Mutant>> = {
   'data-writes-unseen': {
     description: 'a node does not notice that the app writes to its state folder',
-    edits: [['host/deploy/state/write-monitor.js', 'stats.mtimeMs > startMs', 'false']],
+    edits: [['host/deploy/state/file-survey.js', 'return mtimeMs > startMs ||', 'return false &&']],
     search: 'orders'
   },
   'data-overlaps': {

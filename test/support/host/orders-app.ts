@@ -66,7 +66,7 @@ function writeRelease(tree: string, place: Place, release: OrdersRelease): void 
   fs.writeFileSync(join(tree, 'ota.json'), plainOtaJson(Buffer.from(text)))
 }
 
-function isSettled({ op, slots }: CutoverState): boolean {
+export function isSettled({ op, slots }: CutoverState): boolean {
   return (
     op === null && [slots.a, slots.b].flatMap((slot) => slot?.status ?? []).join() === 'healthy'
   )

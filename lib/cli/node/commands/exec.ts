@@ -7,6 +7,7 @@ import { escapeText } from '../../../core/base/format-text.ts'
 import { readConfig } from '../../../host/config/read-config.ts'
 import { launchedUser } from '../../../daemon/run/launched-user.ts'
 import { Home } from '../../../host/deploy/home/home.ts'
+import { recordingFiles } from '../../../host/deploy/state/command-files.ts'
 import { markInUse } from '../../../host/deploy/home/running-commands.ts'
 import { runners } from '../../../host/deploy/runners/registry.ts'
 import { placeholderExpander, spawnOrder } from '../../../host/deploy/spec/environment.ts'
@@ -41,14 +42,14 @@ export async function exec(context: CommandContext): Promise<CommandResult> {
   for (const name of ['SIGINT', 'SIGTERM']) process.removeAllListeners(name)
   const bounds = { timeMs: context.timeoutMs ?? Infinity, isAttached: true }
   const order = spawnOrder(app.spec, gen, paths)
-  const { end, output } = await (
+  const run = () =>
     runners.of(spec).program?.run(app, argv, { ...bounds, isLiteral }) ??
     home.commands.run(isLiteral ? argv : argv.map(placeholderExpander(spec, paths)), {
       ...bounds,
       cwd: order.cwd,
       env: order.env
     })
-  ).finally(unmark)
+  const { end, output } = await recordingFiles(installed, run).finally(unmark)
   // An ordinary exit fails to restore the settings of a terminal that has hung up.
   if (!terminals.every((fd) => isatty(fd)))
     process.removeAllListeners('SIGHUP').kill(process.pid, 'SIGHUP')

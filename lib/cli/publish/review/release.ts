@@ -16,7 +16,7 @@ import {
 import { firstStageOf } from '../../../core/records/authority/pace-extension.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import { unknownInPolicy } from '../../../core/records/authority/statement-body.ts'
-import { declaredFiles, describeOwnFiles } from '../../../core/records/ota-json/own-files.ts'
+import { describeHandover } from '../../../core/records/ota-json/own-files.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import { isPrivate, privacyTag } from '../../../core/records/authority/privacy.ts'
 import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
@@ -215,7 +215,7 @@ function appRows(
     items.length === 0 ? [] : [setting(label, items.map(escapeText).join(', '))]
   const ports = listen.map(({ host, port }) => `${escapeText(host)}:${port}`).join(', ')
   const variables = [...env].map(([name, value]) => `${name}=${value}`)
-  const ownFiles = declaredFiles(otaJson, { volumes: image?.settings.volumes ?? [] })
+  const handover = describeHandover(otaJson, image?.settings.volumes ?? [])
   const assetFolders = assets.map(({ url, folder }) => `${folder} at ${url}/`)
   const command =
     (image?.settings.argv ?? start).map(escapeText).join(' ') +
@@ -231,7 +231,7 @@ function appRows(
     ...list('env', variables),
     ...list('egress', network.expect),
     ...list('requires', [requires.node, ...requires.os, ...requires.arch].filter(Boolean)),
-    ...(ownFiles === null ? [] : [main('handover', describeOwnFiles(ownFiles))]),
+    ...(handover === null ? [] : [main('handover', escapeText(handover))]),
     ...stateRows(otaJson, isLong),
     ...list('persists', [...(persist?.folders ?? []), ...(persist?.files ?? [])]),
     ...list('writable', otaJson.writable ?? []),

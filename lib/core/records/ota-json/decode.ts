@@ -20,6 +20,7 @@ import { readParams } from './params.ts'
 import { readLimits, checkProcessProbes, readProcesses, readStop } from './process-section.ts'
 import { readHandover, readHealth, readListen, readVerify } from './service-sections.ts'
 import {
+  checkSharedFolders,
   readCheck,
   readMigrate,
   readPersist,
@@ -140,10 +141,9 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
 
 function readRequires(field: Field): OtaJson['requires'] {
   const get = orEmpty(field).object('daemon', 'os', 'arch', 'node', ...installerKeys)
-  const [installer, second] = installerKeys.map(get).filter((one) => one.or(false, () => true))
-  second?.fail('cannot be combined with "installer"', 'remove this key')
+  const installer = get('installer').orPublished(get(publishedInstallerKey))
   return {
-    ...(installer && { installer: installer.text(32, versionPattern) }),
+    ...installer.or({}, (value) => ({ installer: value.text(32, versionPattern) })),
     daemon: get('daemon').or('', (value) => value.text(32, versionPattern)),
     os: get('os').or([], readIdentifiers),
     arch: get('arch').or([], readIdentifiers),
@@ -242,6 +242,7 @@ type GetField = (key: Section) => Field
 /** Checks that the sections of `ota.json` agree. Throws `BAD_TREE` at the section to change. */
 function checkCrossFieldRules(ota: OtaJson, get: GetField): void {
   checkHandover(ota, get)
+  checkSharedFolders(ota, get('handover'))
   checkState(ota, get)
   checkLevel(ota, get)
   checkParams(ota, get)

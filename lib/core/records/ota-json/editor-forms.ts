@@ -1,6 +1,6 @@
 /**
  * The forms of `ota.json` that people write and nodes never see: comments, trailing commas,
- * `$schema`, tabs in a schedule, the keys `progress` and `installer`, and the short form of a web app.
+ * `$schema`, tabs in a schedule, the keys `progress`, `installer` and `sharedFolders`, and the short form of a web app.
  */
 import { parseTree, visit } from 'jsonc-parser'
 import type { Bytes } from '../../base/bytes.ts'
@@ -53,8 +53,9 @@ export function withoutEditorForms(text: string): string {
 /** Older nodes refuse an unknown key, but ignore one that starts with `x-`. */
 export const publishedProgressKey = 'x-upswell-progress'
 export const publishedInstallerKey = 'x-upswell-installer'
+export const publishedSharedKey = 'x-upswell-shared-folders'
 
-/** Renames `metrics.read.NAME.progress` and `requires.installer` in a valid file without comments. */
+/** Gives those keys their published names, in a valid file without comments. */
 export function withPublishedKeys(text: string): string {
   let published = ''
   let copied = 0
@@ -74,6 +75,8 @@ function publishedKeyOf(path: readonly (string | number)[]): string | null {
   const [section, list, name, field] = path
   if (section === 'requires' && list === 'installer' && path.length === 2)
     return publishedInstallerKey
+  if (section === 'handover' && list === 'sharedFolders' && path.length === 2)
+    return publishedSharedKey
   const isReading = section === 'metrics' && list === 'read' && !String(name).startsWith('x-')
   return isReading && field === 'progress' && path.length === 4 ? publishedProgressKey : null
 }

@@ -26,6 +26,15 @@ export class Field {
     return this.#value === undefined ? fallback : read(this)
   }
 
+  /** This field, or the one under whose name it is published. A file must not have both. */
+  orPublished(published: Field): Field {
+    if (published.#value === undefined) return this
+    const key = this.path.slice(this.path.lastIndexOf('.') + 1)
+    if (this.#value !== undefined)
+      published.fail(`cannot be combined with "${key}"`, 'remove this key')
+    return published
+  }
+
   get isText(): boolean {
     return typeof this.#value === 'string'
   }

@@ -121,11 +121,8 @@ function readProgress(
   get: (key: 'progress' | typeof publishedProgressKey) => Field,
   canRise: boolean
 ): Pick<ScrapedMetric, 'progress'> {
-  const [field, second] = [get('progress'), get(publishedProgressKey)].filter((one) =>
-    one.or(false, () => true)
-  )
-  second?.fail('cannot be combined with "progress"', 'remove this key')
-  if (field === undefined) return {}
+  const field = get('progress').orPublished(get(publishedProgressKey))
+  if (field.or(true, () => false)) return {}
   if (field.bool() && !canRise)
     field.fail(
       'needs "bad": "down", and a gauge or a counter without "per"',

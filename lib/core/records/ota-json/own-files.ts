@@ -1,4 +1,4 @@
-/** Tells whether an app has files of its own, which two versions must not write at the same time. */
+/** What `ota.json` says about an app's own files, which two versions must not write at the same time. */
 import { namesStateFolder } from './editor-forms.ts'
 import { commandsWithPlaceholders, envValues } from './hook-commands.ts'
 import type { OtaJson } from './types.ts'
@@ -6,31 +6,34 @@ import type { OtaJson } from './types.ts'
 /** Why a handover is exclusive although the author has not chosen that. */
 export type OwnFiles =
   | { readonly kind: 'state-folder' | 'persist' | 'volumes' }
-  /** A node has seen the write. `path` is relative to its home. */
-  | { readonly kind: 'written'; readonly path: string }
+  /** A node has seen the file. `path` is relative to its home, or absolute. */
+  | { readonly kind: 'written'; readonly path: string; readonly isLocked?: boolean }
 
-/** What a release has besides its `ota.json`. */
-interface Additions {
-  readonly volumes?: readonly string[]
-  /** The words of an operator's command, and the values of the node's variables. */
-  readonly settings?: readonly string[]
-}
+/** `watched`: each node goes by the files that it finds, and expects data at `dataPaths`. */
+type HandoverChoice =
+  | { readonly tag: 'chosen' }
+  | { readonly tag: 'exclusive'; readonly ownFiles: OwnFiles }
+  | { readonly tag: 'watched'; readonly dataPaths: readonly string[] }
 
-/** Null if the author has chosen the handover, or if nothing declares such files. */
-export function declaredFiles(
-  ota: OtaJson,
-  { volumes = [], settings = [] }: Additions = {}
-): OwnFiles | null {
-  const { class: kind, isDefault = false } = ota.handover
-  if (ota.state.shared) return null
+/** `volumes` are those of an image. */
+export function handoverChoice(ota: OtaJson, volumes: readonly string[] = []): HandoverChoice {
+  const { handover, level, persist, state } = ota
   // An author who declares no state has not agreed to share the image's volumes.
-  const isUnaware = kind === 'overlap' && ota.state.class === 'none'
-  if (volumes.length > 0 && (isDefault || isUnaware)) return { kind: 'volumes' }
-  if (!isDefault) return null
-  const texts = [...commandsWithPlaceholders(ota).flat(), ...envValues(ota), ...settings]
-  if (texts.some(namesStateFolder)) return { kind: 'state-folder' }
-  return kind === 'exclusive' ? { kind: ota.persist ? 'persist' : 'state-folder' } : null
+  const isUnaware = handover.class === 'overlap' && state.class === 'none' && volumes.length > 0
+  if (state.shared || !(handover.isDefault === true || isUnaware)) return { tag: 'chosen' }
+  if (handover.class === 'overlap') return { tag: 'watched', dataPaths: volumes }
+  const dataPaths = [...(persist?.folders ?? []), ...(persist?.files ?? []), ...volumes]
+  const texts = [...commandsWithPlaceholders(ota).flat(), ...envValues(ota)]
+  const isLocated = dataPaths.length > 0 || texts.some(namesStateFolder)
+  const canOverlap =
+    (level > 0 || handover.proxy !== 'off') && ['none', 'external'].includes(state.class)
+  if (isLocated && canOverlap) return { tag: 'watched', dataPaths }
+  const kind = volumes.length > 0 ? 'volumes' : persist ? 'persist' : 'state-folder'
+  return { tag: 'exclusive', ownFiles: { kind } }
 }
+
+const stopsFirst = 'the old version stops before the new one starts'
+export const pauseForCopy = `${stopsFirst}, because its data changes too often to be copied`
 
 export function describeOwnFiles(files: OwnFiles): string {
   const reasons = {
@@ -39,6 +42,20 @@ export function describeOwnFiles(files: OwnFiles): string {
     volumes: 'the image has volumes'
   }
   const reason =
-    files.kind === 'written' ? `the app has written ${files.path}` : reasons[files.kind]
-  return `the old version stops before the new one starts, because ${reason}`
+    files.kind === 'written'
+      ? `the app has ${files.isLocked ? 'locked' : 'written'} ${files.path}`
+      : reasons[files.kind]
+  return `${stopsFirst}, because ${reason}`
+}
+
+/** For a review, before any node has looked. Null if the author has chosen, or names no place for data. */
+export function describeHandover(ota: OtaJson, volumes: readonly string[]): string | null {
+  const choice = handoverChoice(ota, volumes)
+  if (choice.tag !== 'watched')
+    return choice.tag === 'chosen' ? null : describeOwnFiles(choice.ownFiles)
+  const { sharedFolders = [] } = ota.handover
+  const namesState = [...ota.start, ...ota.env.values()].some(namesStateFolder)
+  if (!namesState && choice.dataPaths.length + sharedFolders.length === 0) return null
+  const shareable = ['SQLite databases', ...sharedFolders].join(', ')
+  return `${stopsFirst}, unless all of the app's data is in: ${shareable}`
 }

@@ -1,7 +1,8 @@
 /** Reads the `listen`, `health`, `handover` and `verify` sections of `ota.json`. Errors are `BAD_TREE`. */
 import { portVariable, readStart, type CommandScope } from './commands.ts'
 import { namePattern, orEmpty, type Field } from './field.ts'
-import { defaultClassKey } from './editor-forms.ts'
+import { defaultClassKey, publishedSharedKey } from './editor-forms.ts'
+import { readSharedFolder } from './state-sections.ts'
 import type { Handover, Listen, OtaJson, PeerTest } from './types.ts'
 import { defaultProbe, readProbe, type ProbeScope } from './probes.ts'
 
@@ -57,6 +58,8 @@ export function readHandover(field: Field, listen: readonly Listen[]): Handover 
   const get = orEmpty(field).object(
     'class',
     defaultClassKey,
+    'sharedFolders',
+    publishedSharedKey,
     'split',
     'warm',
     'observe',
@@ -71,10 +74,12 @@ export function readHandover(field: Field, listen: readonly Listen[]): Handover 
   const drainMaxMs = get('drainMax').or(null, (value) => value.seconds(0, 3_600))
   const maxPauseMs = get('maxPause').or(null, (value) => value.seconds(0, 3_600))
   const [kind, suggested] = [get('class').or('exclusive', readClass), get(defaultClassKey)]
+  const shared = get('sharedFolders').orPublished(get(publishedSharedKey))
   return {
     class: kind,
     // An author who changes the class has chosen it.
     ...(suggested.or(null, readClass) === kind && { isDefault: true }),
+    ...shared.or({}, (value) => ({ sharedFolders: value.set(64, readSharedFolder) })),
     split: get('split').or(false, (value) => value.bool()),
     warmMs: get('warm').or(defaultWarmMs, (value) => value.seconds(0, 3_600)),
     ...get('warm').or({}, () => ({ isWarmExplicit: true })),

@@ -1,6 +1,6 @@
 /** Reads the sections of `ota.json` about the app's data. Errors are `BAD_TREE`. */
 import { readHook, readStart } from './commands.ts'
-import type { Field } from './field.ts'
+import { Field } from './field.ts'
 import type { Hook, Kind, OtaJson, Persist, StateRules } from './types.ts'
 
 const DAY_S = 86_400
@@ -121,6 +121,29 @@ export function readWritableFolders(
     field.fail(`"${path}" overlaps "${other}"`, hint)
   }
   return paths
+}
+
+export function readSharedFolder(field: Field): string {
+  const text = field.text(512)
+  const [, top = '', rest = ''] = /^(\{state\}\/|\/)?(.*)$/s.exec(text) ?? []
+  if (rest === '' || rest === '{state}')
+    field.fail(`"${text}" is not one folder`, 'to share all files, set handover.class to "overlap"')
+  if (top !== '' && /(?:^|\/)\.{0,2}\/|(?:^|\/)\.\.?$/.test(rest))
+    field.fail(`"${text}" has an empty name, "." or ".."`)
+  return top + readPersistentPath(new Field(rest, field.path, field.file))
+}
+
+/** A name that leads to none of the app's data would leave the pause in place without a word. */
+export function checkSharedFolders({ handover, persist }: OtaJson, field: Field): void {
+  const unknown = handover.sharedFolders?.find(
+    (path) =>
+      !/^[/{]/.test(path) && !persist?.folders.some((one) => `${path}/`.startsWith(`${one}/`))
+  )
+  if (unknown === undefined) return
+  field.fail(
+    `the shared folder "${unknown}" is not in persist.folders`,
+    'list it there too, or name a folder elsewhere as in "{state}/uploads" or "/srv/uploads"'
+  )
 }
 
 function readPersistentPath(field: Field): string {

@@ -122,6 +122,8 @@ export interface Handover {
   readonly class: 'overlap' | 'exclusive'
   /** Present if packing or the suggestion has chosen the class, and not the author. */
   readonly isDefault?: true
+  /** Those that two versions may write at once: below `persist`, below `{state}`, or absolute. */
+  readonly sharedFolders?: readonly string[]
   readonly split: boolean
   readonly warmMs: number
   /** Present if the file sets `warm`. */

@@ -19,6 +19,8 @@ const perSecond = { bytes: 1024 * MIB, files: 20_000 }
 const blockBytes = 512
 const helperEnv = { PATH: systemPath }
 const syncTimeoutMs = 60 * SECOND
+/** What `cp` says of a file that was deleted or replaced meanwhile. */
+const vanishedFile = /: No such file or directory$|replaced while being copied$/
 const notData = [copiesOnDisk, 'lost+found']
 const isSkipped = (path: string): boolean => notData.some((name) => path === `${name}/`)
 
@@ -28,6 +30,11 @@ export interface DataSize {
   readonly files: number
   /** When a file other than a log or cache last changed. */
   readonly changedMs: number
+}
+
+export interface CopyLimits {
+  readonly size: DataSize
+  readonly timeMs: number
 }
 
 /** Stops counting at more files than can be copied in `timeMs`. */
@@ -60,7 +67,7 @@ export async function requireRoom(into: string, { bytes, files }: DataSize): Pro
 export async function copyData(
   from: string,
   into: string,
-  { size, timeMs }: { readonly size: DataSize; readonly timeMs: number }
+  { size, timeMs, mayChange = false }: CopyLimits & { readonly mayChange?: boolean }
 ): Promise<void> {
   const amount = formatSize(size.bytes)
   await fs.mkdir(into, 0o700)
@@ -71,7 +78,10 @@ export async function copyData(
   const argv = ['cp', '-a', ...reflink, '--', ...names, into]
   const { end, output } = await runBounded(argv, { cwd: from, env: helperEnv, timeMs })
   if (end.timedOut) throw tooLarge(amount)
-  if (end.exit !== 0) throw new OtaError('INTERNAL', output.trim().split('\n')[0] ?? '')
+  const errors = output.trim().split('\n')
+  // oxlint-disable-next-line messages/no-matching -- These are the words of cp.
+  const error = errors.find((line) => !mayChange || !vanishedFile.test(line))
+  if (end.exit !== 0 && error !== undefined) throw new OtaError('INTERNAL', error)
   const { uid, gid, mode } = await fs.stat(from)
   if (process.getuid?.() === 0) await fs.chown(into, uid, gid)
   await fs.chmod(into, mode)

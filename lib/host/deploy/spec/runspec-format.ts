@@ -45,7 +45,7 @@ const ownFiles: json.Format<OwnFiles> = json.tagged('kind', {
   'state-folder': {},
   persist: {},
   volumes: {},
-  written: { path: json.string }
+  written: { path: json.string, isLocked: json.optional(json.boolean) }
 })
 
 const furtherProcess = json.struct({
@@ -71,6 +71,8 @@ const furtherProcess = json.struct({
     })
   ),
   timeoutMs: json.optional(json.number),
+  /** Set if it must not run beside its other version, although the main process does. */
+  hasOwnFiles: json.optional(json.boolean),
   limits
 })
 
@@ -131,8 +133,12 @@ const stored = json.struct({
   handover: json.oneOf('overlap', 'exclusive'),
   /** Why the handover is exclusive, if neither the author nor the operator has chosen that. */
   ownFiles: json.optional(ownFiles),
-  /** Set if the handover becomes exclusive once the app writes files. */
+  /** Set if the handover depends on the app's files. */
   watchesWrites: json.optional(json.boolean),
+  /** Where the release expects data. A relative path is in `persist/`, and one may begin with `{state}`. */
+  dataPaths: json.optional(strings),
+  /** The folders that two versions may write at once, in the same form. */
+  sharedFolders: json.optional(strings),
   split: json.withDefault(json.boolean, false),
   warmMs: json.number,
   /** Set if the release chose `warm`. Daemons before 0.30.0 did not record that. */

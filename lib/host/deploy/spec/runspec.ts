@@ -6,13 +6,14 @@ import type { Disk } from '../../../core/base/ports.ts'
 import { DAY } from '../../../core/base/units.ts'
 import { isReservedEnv } from '../../../core/records/ota-json/commands.ts'
 import { decodeOtaJson } from '../../../core/records/ota-json/decode.ts'
-import { declaredFiles } from '../../../core/records/ota-json/own-files.ts'
+import { handoverChoice } from '../../../core/records/ota-json/own-files.ts'
 import { describeNeed, findUnmet } from '../../../core/records/ota-json/requirements.ts'
 import type { Argv, OtaJson } from '../../../core/records/ota-json/types.ts'
 import type { CheckRequirement } from '../../../core/cutover/state.ts'
 import { stopSignals } from '../../launcher/types.ts'
 import * as json from '../../../core/records/json-format.ts'
 import { isDataRelease } from '../../../core/records/ota-json/data-release.ts'
+import { dataSettings } from './data-paths.ts'
 import { withArguments } from './local-arguments.ts'
 import { processSpecs, withSelection } from './processes.ts'
 import { runSpecFormat, type Limits, type RunSpec } from './runspec-format.ts'
@@ -249,17 +250,17 @@ function listenSettings(
 function handoverClass(
   { ota, volumes = [] }: Candidate,
   local: LocalApp
-): Pick<RunSpec, 'handover' | 'ownFiles' | 'watchesWrites'> {
-  const { handover, state } = ota
+): Pick<RunSpec, 'handover' | 'ownFiles' | 'watchesWrites' | 'dataPaths' | 'sharedFolders'> {
+  const { handover } = ota
   if (local.handover === 'exclusive') return { handover: 'exclusive' }
   if (local.handover === 'overlap' && handover.class === 'overlap') return { handover: 'overlap' }
-  const variables = Object.entries(local.env).filter(([name]) => !local.literalEnv?.includes(name))
-  const words = [...(local.command ?? []), ...(local.args ?? [])]
-  const settings = [...words, ...variables.map(([, value]) => value)]
-  const ownFiles = declaredFiles(ota, { volumes, settings })
-  if (ownFiles !== null) return { handover: 'exclusive', ownFiles }
-  const watchesWrites = handover.isDefault === true && !state.shared
-  return { handover: handover.class, ...(watchesWrites && { watchesWrites }) }
+  const choice = handoverChoice(ota, volumes)
+  if (choice.tag === 'chosen') return { handover: handover.class }
+  if (choice.tag === 'exclusive') return { handover: 'exclusive', ownFiles: choice.ownFiles }
+  const words = [...(local.command ?? ota.start), ...(local.args ?? [])]
+  const settings = [...words, ...ota.env.values(), ...Object.values(local.env)]
+  const places = dataSettings(ota, choice.dataPaths, settings)
+  return { handover: 'overlap', watchesWrites: true, ...places }
 }
 
 /** The plan can only lengthen the trial. */

@@ -10,6 +10,7 @@ import { attempt, isOtaError, orNull, OtaError } from '../../../core/base/errors
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { SECOND } from '../../../core/base/units.ts'
+import { isBefore } from '../../../core/cutover/edges/operation.ts'
 import { stopsApp } from '../../../core/cutover/guard/app-state.ts'
 import type { CutoverState, Op } from '../../../core/cutover/state.ts'
 import type { Pair } from '../../../core/records/current-pointer.ts'
@@ -25,6 +26,7 @@ import {
   syncDisk,
   type DataSize
 } from '../snapshot/copy-data.ts'
+import { copyLiveData } from '../snapshot/live-copy.ts'
 import type { HomeContext } from '../spec/installation.ts'
 import { addToDataHistory } from './data-history.ts'
 
@@ -49,7 +51,8 @@ const recordFormat = json.struct({
 
 export type DataCopy = json.Infer<typeof recordFormat> & { readonly path: string }
 
-type Upgrade = Op & { readonly from: Pair }
+/** `shared` is set if the versions overlap, and has the folders that the author has marked. */
+type Upgrade = Op & { readonly from: Pair; readonly shared?: readonly string[] }
 
 interface Source {
   readonly name: 'state' | typeof persistFolder
@@ -63,6 +66,8 @@ interface DataCopiesDeps extends HomeContext {
   readonly adoptFiles: (release: string) => Promise<void>
   /** Whether the signers have published the release to undo another. */
   readonly isRollback: (release: string) => boolean
+  /** Its shared folders, if the node lets the release use data at once with the installed one. */
+  readonly findSharedData: (release: string) => Promise<readonly string[] | null>
   /** False if a worker or job of the old version still runs after that time. */
   readonly awaitOldProcesses: (timeMs: number) => Promise<boolean>
 }
@@ -96,11 +101,24 @@ export class DataCopies {
 
   /** A release command opens the data first, while the old version still serves. */
   async beforeCommand(): Promise<void> {
-    const op = this.#upgrade()
-    if (op === null || (await this.#keepCopies(op))) return
-    for (let tries = 0; tries < liveAttempts; tries++) {
+    await this.#copyInUse(this.#upgrade() ?? (await this.#overlap()))
+  }
+
+  /** False if the data never held still, so that only a pause can give a copy. */
+  async beforeOverlap(): Promise<boolean> {
+    const op = await this.#overlap()
+    const error = await this.#copyInUse(op)
+    if (op === null || error === null) return true
+    if (error.code !== 'HELD') await this.#noteMissingCopy(op, error)
+    return error.code !== 'HELD'
+  }
+
+  async #copyInUse(op: Upgrade | null): Promise<OtaError | null> {
+    if (op === null || (await this.#keepCopies(op))) return null
+    for (let tries = 1; ; tries++) {
       const error = await attempt(() => this.#copy(op, { timeMs: copyMs, isInUse: true }))
-      if (!isOtaError(error, 'HELD')) return
+      if (!isOtaError(error)) return null
+      if (error.code !== 'HELD' || tries === liveAttempts) return error
     }
   }
 
@@ -117,7 +135,10 @@ export class DataCopies {
       const isInUse = !(await awaitOldProcesses(timeMs / 2))
       await this.#copy(op, { timeMs: endMs - clock.steadyMs(), isInUse })
     })
-    if (!isOtaError(error)) return
+    if (isOtaError(error)) await this.#noteMissingCopy(op, error)
+  }
+
+  async #noteMissingCopy(op: Upgrade, error: OtaError): Promise<void> {
     const text = `upgrading without a copy of the app's data: ${error.message}`
     await addToDataHistory(this.#deps, { release: op.release, what: 'data-not-copied', text })
   }
@@ -136,6 +157,15 @@ export class DataCopies {
     const { op } = this.#deps.state()
     if (op === null || op.from === null || op.from.release === op.release) return null
     return stopsApp(op) ? { ...op, from: op.from } : null
+  }
+
+  /** Null unless another version is about to start beside the installed one, and to use its data. */
+  async #overlap(): Promise<Upgrade | null> {
+    const { op } = this.#deps.state()
+    if (op === null || op.from === null || op.from.release === op.release) return null
+    if (!isBefore(op.state, 'cutover') || !op.restarts) return null
+    const shared = await this.#deps.findSharedData(op.release)
+    return shared && { ...op, from: op.from, shared }
   }
 
   /**
@@ -178,8 +208,8 @@ export class DataCopies {
     const path = join(this.#folder, this.#current)
     try {
       await disk.makeFolder(path, 0o700)
-      for (const source of sources) await this.#copySource(source, path, endMs)
-      if (isInUse && fingerprint(await measure()) !== fingerprint(sources))
+      for (const source of sources) await this.#copySource(source, path, endMs, op)
+      if (isInUse && !op.shared && fingerprint(await measure()) !== fingerprint(sources))
         throw new OtaError('HELD', 'a process of the old version was still writing to it')
       await this.#record({ path, atMs, bytes, release: op.release, keptWith: op.from.release })
       const text = `copied the app's data to ${path}`
@@ -206,11 +236,18 @@ export class DataCopies {
   }
 
   /** Data on another disk is copied within that disk, and `copy` gets a link to it. */
-  async #copySource({ name, path, size }: Source, copy: string, endMs: number): Promise<void> {
+  async #copySource(
+    { name, path, size }: Source,
+    copy: string,
+    endMs: number,
+    { shared }: Upgrade
+  ): Promise<void> {
     const { clock, disk } = this.#deps
     const copyTo = async (folder: string, entry: string): Promise<void> => {
       await requireRoom(folder, size)
-      await copyData(path, join(folder, entry), { size, timeMs: endMs - clock.steadyMs() })
+      const [into, limits] = [join(folder, entry), { size, timeMs: endMs - clock.steadyMs() }]
+      if (shared === undefined) await copyData(path, into, limits)
+      else await copyLiveData(path, into, { ...limits, clock, disk, shared })
     }
     await onDisk('copy', path, async () => {
       if ((await fs.stat(path)).dev === (await fs.stat(copy)).dev) return await copyTo(copy, name)

@@ -1,7 +1,4 @@
-/**
- * Notices that an app writes to its state folder or `persist/` while it serves. What it writes while
- * it starts, such as a tool's settings, is written again by each version, and does not count.
- */
+/** Chooses the handover of each process of an app by its files, unless the author or operator has chosen one. */
 import { dirname, join } from 'node:path'
 import { persistFolder } from '../../../core/artifact/symlink-rules.ts'
 import { fromText, toText } from '../../../core/base/bytes.ts'
@@ -12,30 +9,52 @@ import { inBackground } from '../../../core/base/resource.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
+import { isWithin } from '../../../core/records/build-recipe.ts'
 import * as json from '../../../core/records/json-format.ts'
-import { describeOwnFiles } from '../../../core/records/ota-json/own-files.ts'
-import { isScratch, listFiles } from '../../system/app-files.ts'
-import { onDisk } from '../../system/system-errors.ts'
-import type { HomeContext } from '../spec/installation.ts'
+import {
+  describeOwnFiles,
+  pauseForCopy,
+  type OwnFiles
+} from '../../../core/records/ota-json/own-files.ts'
+import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
+import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
+import type { ProcessesView } from '../../launcher/types.ts'
+import { installationOf, type HomeContext } from '../spec/installation.ts'
+import { selectedProcesses } from '../spec/processes.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { readRunSpec, writeRunSpec } from '../spec/runspec.ts'
+import { readCommandFiles } from './command-files.ts'
 import { addToDataHistory } from './data-history.ts'
+import { DataPlaces } from './data-places.ts'
+import { FileSurvey, type Finding } from './file-survey.ts'
+import { ProcessFiles } from './process-files.ts'
 
-/** A start does not write more files than this, and reading more would delay it. */
-const startFilesMax = 2_000
 const standbyPollMs = SECOND
+const isSlot = (file: string): boolean => file === 'a' || file === 'b'
 
 const recordFormat = json.struct({
-  /** The time of the newest file that a start has written. */
+  /** When the last start ended. */
   startMs: json.number,
-  /** A file that was written later, relative to the home. */
-  written: json.nullable(json.string)
+  /** A file that the main process has written while it served, relative to the home or absolute. */
+  written: json.nullable(json.string),
+  /** The same for each worker. */
+  workers: json.withDefault(json.record(json.string), {})
 })
 type WriteRecord = json.Infer<typeof recordFormat>
-const noRecord: WriteRecord = { startMs: 0, written: null }
+const noRecord: WriteRecord = { startMs: 0, written: null, workers: {} }
 
 interface WriteMonitorDeps extends HomeContext {
   readonly emit: (event: Event) => void
+  /** False if that needs a pause. */
+  readonly copyData: () => Promise<boolean>
+  readonly launcher: () => Pick<LauncherClient, 'request'>
+}
+
+interface Verdict {
+  /** By process, why it stops first. */
+  readonly ownFiles: ReadonlyMap<string, OwnFiles>
+  /** The shared folders; null unless the home has data that two versions can use at once. */
+  readonly shared: readonly string[] | null
 }
 
 export class WriteMonitor {
@@ -59,39 +78,47 @@ export class WriteMonitor {
     this.#state = state
     const starting = [slots.a, slots.b].find((slot) => slot?.status === 'starting')
     if (this.#isStarting && !starting) {
-      await this.#check({ endsStart: true })
+      const startMs = this.#deps.clock.wallMs()
+      await this.#queue.run(async () => await this.#save({ ...(await this.#load()), startMs }))
       this.#isStarting = false
-    } else if (
-      !this.#isStarting &&
-      starting &&
-      (await this.#specOf(starting.release))?.watchesWrites
-    ) {
-      await this.#check()
-      this.#isStarting = true
+    } else if (!this.#isStarting && starting) {
+      // A start may change every file, so this is the last chance to see the earlier changes.
+      this.#isStarting = (await this.#update(starting.release)) !== null
     }
     if (op?.warm === true && before?.op?.warm !== true) this.#watchStandby()
     if (op?.state !== 'cutover' || op.from === null || before?.op?.state === 'cutover') return
     const { ownFiles } = (await this.#specOf(op.release)) ?? {}
-    if (ownFiles === undefined || !op.restarts) return
+    if (ownFiles === undefined || !op.restarts || op.handover !== 'exclusive') return
     const text = describeOwnFiles(ownFiles)
     await addToDataHistory(this.#deps, { release: op.release, what: 'exclusive', text })
   }
 
-  /** Makes the handover exclusive if the author has not chosen it, and the app has written files. */
-  async applyTo(spec: RunSpec): Promise<RunSpec> {
-    const path = spec.watchesWrites === true ? await this.#check() : null
-    if (path === null) return spec
-    return { ...spec, handover: 'exclusive', ownFiles: { kind: 'written', path } }
+  /** Makes the handover exclusive if the main process has files of its own, and marks such workers. */
+  async applyTo(spec: RunSpec, { skipsOpenFiles = false } = {}): Promise<RunSpec> {
+    if (spec.watchesWrites !== true) return spec
+    const found = (await this.#survey(spec, skipsOpenFiles)).ownFiles
+    const ownFiles = found.get(mainProcess)
+    if (ownFiles !== undefined) return { ...spec, handover: 'exclusive', ownFiles }
+    const processes = spec.processes?.map((one) =>
+      found.has(one.name) ? { ...one, hasOwnFiles: true } : one
+    )
+    return { ...spec, ...(processes && { processes }) }
   }
 
-  /** Looks again for a release that is already prepared. Null if it may overlap with another. */
+  /** Looks again just before an overlap, and has the data copied. Null if the overlap may begin. */
   async recheck(release: string): Promise<Event | null> {
-    const { disk, home } = this.#deps
-    const stored = await this.#specOf(release)
-    const spec = stored && (await this.applyTo(stored))
-    if (spec?.ownFiles === undefined) return null
-    await orNull(() => writeRunSpec(disk, home.runSpec(release), spec))
-    return { tag: 'own-files', release, maxPauseMs: spec.maxPauseMs }
+    const spec = (await this.#update(release))?.after
+    if (spec === undefined) return null
+    if (spec.ownFiles !== undefined) return stopFirst(spec)
+    if (await this.#deps.copyData()) return null
+    await addToDataHistory(this.#deps, { release, what: 'exclusive', text: pauseForCopy })
+    return stopFirst(spec)
+  }
+
+  /** The release's shared folders; null unless the home has data that two versions can use at once. */
+  async findSharedData(release: string): Promise<readonly string[] | null> {
+    const spec = await this.#specOf(release)
+    return spec?.watchesWrites === true ? (await this.#survey(spec, true)).shared : null
   }
 
   async close(): Promise<void> {
@@ -100,72 +127,124 @@ export class WriteMonitor {
     await this.#queue.idle()
   }
 
-  /** A standby has not read what the new version writes, and would overwrite it after a rollback. */
+  /** Null unless the handover of the release depends on its files. */
+  async #update(
+    release: string,
+    options = {}
+  ): Promise<{ before: RunSpec; after: RunSpec } | null> {
+    const { disk, home } = this.#deps
+    const before = await this.#specOf(release)
+    if (before?.watchesWrites !== true) return null
+    const after = await this.applyTo(before, options)
+    if (verdictOf(after) !== verdictOf(before))
+      await orNull(() => writeRunSpec(disk, home.runSpec(release), after))
+    return { before, after }
+  }
+
+  /**
+   * A standby has not read what the new version writes, and would overwrite it after a rollback. Its
+   * workers would also start beside the new ones.
+   */
   #watchStandby(): void {
     const poll = async (): Promise<void> => {
       const op = this.#state?.op
       if (op?.warm !== true || op.handover !== 'overlap') return
-      if ((await this.#specOf(op.release))?.watchesWrites !== true) return
-      const event = await this.recheck(op.release)
-      if (event !== null) this.#deps.emit(event)
+      const specs = await this.#update(op.release, { skipsOpenFiles: true })
+      if (specs === null) return
+      const { before, after } = specs
+      if (after.ownFiles !== undefined || verdictOf(after) !== verdictOf(before))
+        this.#deps.emit(stopFirst(after))
       if (this.#state !== null) this.#watchStandby()
     }
     this.#cancelPoll()
     this.#cancelPoll = this.#deps.clock.after(standbyPollMs, () => void poll().catch(inBackground))
   }
 
-  /** Returns a file that the app has written while it served. An unreadable folder changes nothing. */
-  async #check({ endsStart = false } = {}): Promise<string | null> {
-    const { disk } = this.#deps
+  async #survey(spec: RunSpec, skipsOpenFiles: boolean): Promise<Verdict> {
+    const { clock, disk, home } = this.#deps
     return await this.#queue.run(async () => {
-      const known = (this.#record ??= await this.#load())
-      const record = (await orNull(() => this.#update(known, endsStart))) ?? known
-      if (record.written === known.written && record.startMs === known.startMs)
-        return record.written
-      this.#record = record
-      await orNull(async () => {
-        await disk.makeFolder(dirname(this.#file), 0o700)
-        await disk.writeDurable(this.#file, fromText(json.stringify(recordFormat, record)))
-      })
-      return record.written
-    })
-  }
-
-  async #update(known: WriteRecord, endsStart: boolean): Promise<WriteRecord> {
-    const { disk, home } = this.#deps
-    if (known.written !== null) {
-      const isThere = (await disk.stat(join(home.path, known.written))) !== null
-      // Any other file may then have been written while the app served.
-      return isThere ? known : await this.#scan(noRecord, false)
-    }
-    return this.#isStarting && !endsStart ? known : await this.#scan(known, endsStart)
-  }
-
-  async #scan(known: WriteRecord, endsStart: boolean): Promise<WriteRecord> {
-    const { home } = this.#deps
-    const gen = this.#state?.pointer?.gen ?? this.#state?.op?.gen ?? 'live'
-    let [count, startMs] = [0, known.startMs]
-    return await onDisk('read', home.path, async () => {
-      for (const root of [join('state', gen), persistFolder]) {
-        for await (const { path, stats } of listFiles(join(home.path, root), isScratch)) {
-          if (!stats.isFile()) continue
-          if (endsStart) startMs = Math.max(startMs, stats.mtimeMs)
-          if (stats.mtimeMs > startMs || ++count > startFilesMax)
-            return { startMs, written: join(root, path) }
-        }
+      const { pointer, op } = this.#state ?? {}
+      const gen = pointer?.gen ?? op?.gen ?? 'live'
+      const running = pointer && (await this.#specOf(pointer.release))
+      const install = (one: RunSpec) => installationOf(this.#deps, one, gen)
+      const places = new DataPlaces(install(spec), running ? install(running) : null)
+      const processes = await this.#processesOf(spec, places)
+      const record = await this.#load()
+      const stored = { ...record.workers, ...(record.written && { [mainProcess]: record.written }) }
+      const remembered = new Map(
+        Object.entries(stored).map(([name, path]) => [name, places.expand(path)])
+      )
+      // After the clock was set back, no file would be newer than the start.
+      const lastMs = record.startMs > clock.wallMs() ? 0 : record.startMs
+      const startMs = this.#isStarting ? Infinity : lastMs
+      const isLeftByCommand = await readCommandFiles(this.#deps)
+      const facts = { places, processes, startMs, remembered, isLeftByCommand, skipsOpenFiles }
+      const { findings, shareable } = await new FileSurvey({ disk, home, ...facts }).run()
+      const found = [...findings].map(
+        ([name, finding]) => [name, { ...finding, path: places.shorten(finding.path) }] as const
+      )
+      const changed = found.flatMap(([name, { kind, path }]) =>
+        kind === 'changed' ? [[name, path] as const] : []
+      )
+      const { [mainProcess]: written = null, ...ofWorkers } = Object.fromEntries(changed)
+      if (!this.#isStarting) await this.#save({ ...record, written, workers: ofWorkers })
+      return {
+        ownFiles: new Map(found.map(([name, finding]) => [name, asOwnFiles(finding, spec)])),
+        shared: shareable.some((path) => places.rootOf(path)) ? places.shared : null
       }
-      return { startMs, written: null }
     })
   }
 
-  /** Without a record, every file counts. */
+  /** A scheduled job is left out, since its runs never overlap. */
+  async #processesOf(spec: RunSpec, places: DataPlaces): Promise<Map<string, ProcessFiles>> {
+    const { home, launcher } = this.#deps
+    const processes = new Map([[mainProcess, new ProcessFiles(home, places, isSlot)]])
+    const workers = selectedProcesses(spec).filter(({ schedule }) => schedule === null)
+    if (workers.length === 0) return processes
+    const reply = await unlessRefused(launcher().request('processes', { action: 'list' }))
+    // The launcher's responses are trusted.
+    const instances = (reply as ProcessesView | null)?.instances ?? []
+    for (const { name } of workers) {
+      const isOwn = (_: string, pid: number): boolean =>
+        instances.some((one) => one.name === name && one.pid === pid)
+      processes.set(name, new ProcessFiles(home, places, isOwn))
+    }
+    return processes
+  }
+
+  /** Without a record, every file in the home counts. */
   async #load(): Promise<WriteRecord> {
     const read = async () => toText((await this.#deps.disk.read(this.#file)) ?? fromText(''))
-    return json.parseOr(recordFormat, (await orNull(read)) ?? '', () => noRecord)
+    return (this.#record ??= json.parseOr(recordFormat, (await orNull(read)) ?? '', () => noRecord))
+  }
+
+  async #save(record: WriteRecord): Promise<void> {
+    const { disk } = this.#deps
+    const text = json.stringify(recordFormat, record)
+    if (text === json.stringify(recordFormat, await this.#load())) return
+    this.#record = record
+    await orNull(async () => {
+      await disk.makeFolder(dirname(this.#file), 0o700)
+      await disk.writeDurable(this.#file, fromText(text))
+    })
   }
 
   async #specOf(release: string): Promise<RunSpec | null> {
     const { disk, home } = this.#deps
     return await orNull(() => readRunSpec(disk, home.runSpec(release)))
   }
+}
+
+function stopFirst({ release, maxPauseMs }: RunSpec): Event {
+  return { tag: 'own-files', release, maxPauseMs }
+}
+
+function verdictOf({ handover, processes = [] }: RunSpec): string {
+  return [handover, ...processes.map(({ hasOwnFiles }) => hasOwnFiles)].join()
+}
+
+function asOwnFiles({ kind, path }: Finding, { runner }: RunSpec): OwnFiles {
+  if (kind !== 'expected')
+    return { kind: 'written', path, ...(kind === 'locked' && { isLocked: true }) }
+  return { kind: isWithin(path, persistFolder) ? 'persist' : runner ? 'volumes' : 'state-folder' }
 }

@@ -37,7 +37,7 @@ export async function completeOrder(
     const alone = { ...app, spec: specOfProcess(spec, own) }
     const plain = { ...spawnOrder(alone.spec, gen, paths), limits }
     const runs = schedule !== null ? 'scheduled' : servers === 'one' ? 'elected' : 'always'
-    const overlaps = runs === 'always' && spec.handover === 'overlap'
+    const overlaps = runs === 'always' && spec.handover === 'overlap' && own.hasOwnFiles !== true
     return {
       name,
       count,

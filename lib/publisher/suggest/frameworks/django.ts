@@ -113,14 +113,18 @@ function withData(guess: Guess, settings: string, production: string): Guess {
   const folders = media === undefined ? {} : { folders: [media] }
   const notes =
     media === undefined ? guess.notes : [...guess.notes, `Each node keeps its own ${media} folder.`]
-  const known = { ...guess, notes, ...(media !== undefined && { persist: folders }) }
+  const known = {
+    ...guess,
+    notes,
+    ...(media !== undefined && { persist: folders, sharedFolders: [media] })
+  }
   const release = guess.release ?? migrate
   const mayBeRemote = remoteDatabase.test(settings)
   const file = sqliteFile.exec(remoteDatabase.test(production) ? production : settings)?.[1]
   if (file === undefined) return mayBeRemote ? { ...known, release, data: 'remote' } : known
   const persist = { ...folders, files: [file] }
   const note = mayBeRemote
-    ? `Each node keeps its own ${file}. If your nodes use a database server instead, remove that file from "persist", and let the handover overlap.`
+    ? `Each node keeps its own ${file}. If your nodes use a database server instead, remove that file from "persist".`
     : `Each node keeps its own ${file}.`
   return { ...known, release, persist, data: 'folder', notes: [...notes, note] }
 }

@@ -55,6 +55,7 @@ export async function guessLaravel(
     env: { ...production, ...base.env },
     ...healthCheck(await healthPath(folder)),
     persist: { folders, ...(isSqlite && { files: [sqliteFile] }) },
+    sharedFolders: ['storage/app', 'storage/framework/sessions'],
     writable,
     data: isSqlite ? 'folder' : 'remote',
     notes: [...base.notes, ...notes]

@@ -67,6 +67,7 @@ export async function guessRails(folder: AppFolder, procfile: Guess | null): Pro
       folders: persistentFolders,
       ...(sqliteFile !== undefined && { files: [sqliteFile] })
     },
+    sharedFolders: ['storage'],
     // Bootsnap names its entries by absolute path, and never removes one.
     writable: ['tmp/cache'],
     data: isSqlite ? 'folder' : 'remote',

@@ -141,7 +141,7 @@ test('the SQLite database that Django falls back to persists', async (t) => {
   t.absent((await suggest(t, { ...django(sqlite), ...django(remote, 'settings_prod') })).persist)
 })
 
-test('an SQLite database persists, and only one version opens it', async (t) => {
+test('an SQLite database persists, and older nodes let only one version open it', async (t) => {
   const config = 'adapter: sqlite3\ndatabase: db/production.sqlite3'
   for (const [files, file] of [
     [{ ...rails(), 'config/database.yml': config }, 'db/production.sqlite3'],
