@@ -150,7 +150,8 @@ export class CutoverExecutor {
   open(): void {
     this.#fetcher.open()
     const { pointer } = this.#state
-    if (pointer !== null) this.#fetcher.seed(pointer.release)
+    // The trees share files, so an edit can damage the previous release too.
+    for (const pair of [pointer?.prev, pointer]) if (pair) this.#fetcher.seed(pair.release)
   }
 
   async close(): Promise<void> {

@@ -63,7 +63,6 @@ export interface NodeDeps {
     | 'hasWhole'
     | 'plainBlocks'
     | 'rebuild'
-    | 'waitForDemand'
     | 'drop'
     | 'openFeeds'
     | 'onBlock'

@@ -32,13 +32,7 @@ const mismatchCodes = [
 export interface ReleaseFetcherDeps extends NodePorts {
   readonly store: Pick<
     ReleaseStore,
-    | 'fetchTree'
-    | 'fetchCore'
-    | 'plainBlocks'
-    | 'rebuild'
-    | 'drop'
-    | 'waitForHolder'
-    | 'waitForDemand'
+    'fetchTree' | 'fetchCore' | 'plainBlocks' | 'rebuild' | 'drop' | 'waitForHolder'
   >
   /** Null to always download prebuilt trees. */
   readonly builder: Pick<SourceBuilder, 'check' | 'build'> | null
@@ -96,8 +90,8 @@ function mayDownload(result: GuardResult): boolean {
 export class ReleaseFetcher {
   readonly #deps: ReleaseFetcherDeps
   readonly #stop = new AbortController()
-  /** The releases whose cores are yet to be rebuilt. Aborting gives one up. */
-  readonly #seeding = new Map<string, AbortController>()
+  /** The releases whose cores are yet to be rebuilt. */
+  readonly #seeding = new Set<string>()
   readonly #opened: Promise<void>
   #open: () => void = () => undefined
   #work: Promise<void>
@@ -135,22 +129,18 @@ export class ReleaseFetcher {
     this.#current = { cancel, done: ready.then(() => this.#fetchWhenOffered(op, release, signal)) }
   }
 
-  /** Rebuilds a release's tree core in the background, once a peer may need it. */
+  /**
+   * Rebuilds a release's tree core in the background, one release at a time. That must not wait until
+   * a peer needs the core: it is the copy from which the node repairs an edited or damaged file.
+   */
   seed(release: string): void {
-    const { store, find } = this.#deps
-    const artifact = find(release)?.artifact
-    if (artifact === undefined || this.#seeding.get(release)?.signal.aborted === false) return
-    const cancel = new AbortController()
-    const signal = AbortSignal.any([this.#stop.signal, cancel.signal])
-    this.#seeding.set(release, cancel)
-    const rebuild = async (): Promise<void> => {
-      if (!signal.aborted) await this.#rebuild(release, artifact)
-      if (this.#seeding.get(release) === cancel) this.#seeding.delete(release)
-    }
-    void this.#opened
-      .then(async () => (signal.aborted ? undefined : store.waitForDemand(artifact.tree, signal)))
-      .catch(inBackground)
-      .then(() => (this.#work = this.#work.then(rebuild)))
+    const artifact = this.#deps.find(release)?.artifact
+    if (artifact === undefined || this.#seeding.has(release)) return
+    this.#seeding.add(release)
+    this.#work = this.#work.then(async () => {
+      if (!this.#stop.signal.aborted) await this.#rebuild(release, artifact)
+      this.#seeding.delete(release)
+    })
   }
 
   /** Frees the cores of `releases`, except those shared with `keep`. */
@@ -162,7 +152,6 @@ export class ReleaseFetcher {
         const source = found?.known.body.source?.core ?? null
         return [tree, patch, source].filter((ref) => ref !== null)
       })
-    for (const release of releases) this.#seeding.get(release)?.abort()
     const kept = coresOf(keep)
     for (const ref of coresOf(releases)) {
       if (kept.some(({ key }) => equal(key, ref.key))) continue

@@ -187,7 +187,7 @@ const swarm = v.strictObject({
   relay: v.optional(v.boolean(), false), // Relay connections for other nodes.
   relayThrough: v.optional(relays, []), // Relays to use, `HOST:PORT#KEY`.
   // Which releases this node serves in full. With `sparse`, one node in four serves each release.
-  // `full` does the same for releases over 256 MB.
+  // Only `full` lets a node always repair its release without a peer.
   seed: v.optional(v.picklist(['full', 'sparse', 'off']), 'full')
 })
 

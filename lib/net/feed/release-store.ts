@@ -41,8 +41,6 @@ const diskCheckIntervalMs = 30 * SECOND
 const fullBytes = 4 * MIB
 /** Free space required before the store is reopened. */
 const reopenFreeBytes = 32 * MIB
-/** A core up to this size is rebuilt in about a tenth of a second. */
-const cheapCoreBytes = 4 * MIB
 
 /** Both close the storage and open it again. `recreate` deletes its files in between. */
 type Recovery = 'reopen' | 'recreate'
@@ -123,10 +121,7 @@ export class ReleaseStore extends Resource {
     const { disk, work = inlineTreeWorker(disk), findFolders = async () => null } = options
     const cipherOf = (core: CoreRef): Promise<CoreCipher | null> => this.cipherOf(core)
     const deps = { clock, random, log, disk, work, cipherOf, folder: `${options.folder}/partial` }
-    this.#folders = new FolderExchange(deps, async (tree) => {
-      this.#session?.trees.presence.noteDemand(tree)
-      return await findFolders(tree)
-    })
+    this.#folders = new FolderExchange(deps, findFolders)
   }
 
   /**
@@ -448,16 +443,6 @@ export class ReleaseStore extends Resource {
    */
   async waitForHolder(core: CoreRef, signal: AbortSignal): Promise<void> {
     await this.#withTrees(async (trees) => await trees.presence.waitForHolder(core, signal))
-  }
-
-  /**
-   * Returns once a copy of a tree core here would be of use: no peer has offered a complete
-   * one for `stallMs`, a peer is downloading it, or a publisher is counting copies. It returns at once for a small
-   * core, and also when the local copy is replaced or deleted, or `signal` aborts.
-   */
-  async waitForDemand(core: CoreRef, signal: AbortSignal): Promise<void> {
-    if (core.bytes <= cheapCoreBytes || (await this.hasWhole(core))) return
-    await this.#withTrees(async (trees) => await trees.presence.waitForDemand(core, signal))
   }
 
   /** Yields the stored blocks of a core in order. Throws `INCOMPLETE` if one is missing. */

@@ -14,7 +14,7 @@ import { cryptBlock, cryptBlocks, type CipherLookup } from '../../core/trust/pri
 import { SECOND } from '../../core/base/units.ts'
 import { noop } from '../../core/base/noop.ts'
 import { inBackground } from '../../core/base/resource.ts'
-import { sleep, waitForAbort } from '../../core/base/sleep.ts'
+import { sleep } from '../../core/base/sleep.ts'
 import { withStoredBlocks } from './stored-blocks.ts'
 import { buildCore, cleanUpInterruptedBuild, type CoreBuilderDeps } from './static-core-builder.ts'
 import { onceClosed, type CoreManager } from './core-manager.ts'
@@ -33,8 +33,6 @@ import { TreeDownloader, type RouteFailures } from './download/tree-downloader.t
 
 /** How long a newly completed core is advertised on every connection. */
 const announceMs = 20 * SECOND
-/** A peer says within this time whether it has a core. */
-const answerMs = SECOND / 2
 
 export interface FetchTreeOptions extends FetchCoreOptions {
   /** Destination folder. Must not exist yet, and is removed on error. */
@@ -311,8 +309,6 @@ class CorePresence {
   readonly #sessions = new Set<Hypercore>()
   /** By connection, the cores for which `waitForHolder` has returned it. */
   readonly #reported = new WeakMap<object, Set<string>>()
-  /** By core, ends the wait of `waitForDemand`. */
-  readonly #demands = new Map<string, () => void>()
   #isClosed = false
   /** The steady time at which a peer has last been sent a block of a core that `holders` watches. */
   uploadedMs = -Infinity
@@ -352,53 +348,6 @@ class CorePresence {
     await core.close()
     // Peers that have refused the core are asked again only after it has been unloaded.
     if (!this.#isClosed) await this.#deps.cores.unload(key)
-  }
-
-  /** See `ReleaseStore.waitForDemand`. */
-  async waitForDemand({ key, blocks }: CoreRef, signal: AbortSignal): Promise<void> {
-    const { clock, cores, streams, stallMs } = this.#deps
-    if (streams().length === 0) return
-    const core = await cores.open(key)
-    const { replicator } = core.core
-    // An empty core says for a while that it is downloading, which other nodes would take for demand.
-    // oxlint-disable-next-line no-underscore-dangle -- hypercore's own name
-    if (replicator.activeSessions === 0) replicator._setDownloadingNow(false)
-    this.#sessions.add(core)
-    const demanded = new AbortController()
-    const end = (): void => demanded.abort()
-    let cancel: () => void = noop
-    let hadHolder = false
-    const check = (): void => {
-      const holders = completePeers(core.peers, blocks)
-      const isWanted = core.peers.some((one) => one.remoteDownloading && !holders.includes(one))
-      hadHolder ||= holders.length > 0
-      if (isWanted || !hadHolder) end()
-      // A seeder leaves for a moment whenever another command of its home needs the store.
-      else if (holders.length === 0) cancel = clock.after(stallMs, end)
-    }
-    const checkSoon = (): void => {
-      cancel()
-      cancel = clock.after(answerMs, () => {
-        // While this side asked for the core's length, it told its peers that it was downloading.
-        for (const peer of core.peers) peer.signalUpgrade()
-        cancel = clock.after(answerMs, check)
-      })
-    }
-    this.#demands.set(toHex(key), end)
-    onceClosed(core, end)
-    core.on('peer-add', checkSoon).on('peer-remove', checkSoon)
-    if (core.closing === null) for (const stream of streams()) core.replicate(stream)
-    checkSoon()
-    if (!this.#isClosed) await waitForAbort(AbortSignal.any([signal, demanded.signal]))
-    this.#demands.delete(toHex(key))
-    this.#sessions.delete(core)
-    await core.close()
-    cancel()
-  }
-
-  /** A peer has asked whether this tree can be served. */
-  noteDemand(key: Bytes): void {
-    this.#demands.get(toHex(key))?.()
   }
 
   /** Advertises a complete copy for a while, so that peers can download from it and count it. */

@@ -166,7 +166,7 @@ async function loadTreeCore(
   if (await store.hasWhole(tree)) return storedCore({ store }, tree)
   const folder = versionFolder(release)
   if (folder === null || (await disk.stat(folder))?.type !== 'folder') return null
-  // The node may have put off this rebuild, which reuses the blocks of its last core.
+  // The node may not have finished this rebuild, which reuses the blocks of its last core.
   const result = await orNull(() => store.rebuild(artifact, folder))
   if (result === 'rebuilt' || result === 'whole') return storedCore({ store }, tree)
   const pack = await packTree(await withShippedFiles(disk, [folder]), folder, platform)

@@ -37,7 +37,6 @@ export class FakeStore implements Store {
     })
   }
 
-  async waitForDemand(): Promise<void> {}
 
   async fetchCore(): Promise<void> {}
 

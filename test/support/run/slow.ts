@@ -14,6 +14,8 @@ export const slowFiles: readonly string[] = [
   'test/e2e/compat/access-histories.test.ts',
   // sim/signers and histories/keyless-member.
   'test/e2e/histories/signers.test.ts',
+  // daemon/lost-files and node/release-fetcher.
+  'test/e2e/fleet/edited-release.test.ts',
   // fleet/analysis-errors, and the histories of outages.
   'test/e2e/fleet/analysis-late.test.ts',
   'test/e2e/fleet/analysis-latency.test.ts',

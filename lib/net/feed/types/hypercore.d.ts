@@ -19,8 +19,6 @@ declare module 'hypercore' {
     readonly removed: boolean
     readonly remoteUploading: boolean
     readonly remoteDownloading: boolean
-    /** Tells the peer again the length, and whether this side is downloading. */
-    signalUpgrade(): void
     onrequest(message: BlockMessage): Promise<void>
     oncancel(message: { readonly request: number }): void
     /** Requests a block unless it is already requested. `length` is the local core length. */
@@ -74,8 +72,6 @@ declare module 'hypercore' {
     attached(muxer: object): boolean
     /** Whether a session is active, or was in the last seconds. */
     readonly downloading: boolean
-    /** Sets `downloading` without that delay. */
-    _setDownloadingNow(downloading: boolean): void
     attachTo(muxer: object): void
     detachFrom(muxer: object): void
     /** Opens a channel unless there is one. */
@@ -152,7 +148,7 @@ declare module 'hypercore' {
     compact(): Promise<void>
     on(event: 'append', fn: () => void): this
     on(event: 'upload', fn: () => void): this
-    on(event: 'peer-add' | 'peer-remove', fn: () => void): this
+    on(event: 'peer-add', fn: () => void): this
     on(event: 'close', fn: () => void): this
     on(event: 'download', fn: (index: number, bytes: number, from: HypercorePeer) => void): this
     on(

@@ -9,7 +9,6 @@ import { packTree } from '../../../../lib/core/artifact/pack.ts'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { equal, fromText, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { OtaError, type Facts } from '../../../../lib/core/base/errors.ts'
-import { waitForAbort } from '../../../../lib/core/base/sleep.ts'
 import type { DownloadProgress } from '../../../../lib/net/feed/download/progress.ts'
 import type { FetchTreeOptions } from '../../../../lib/net/feed/static-cores.ts'
 import type { Event } from '../../../../lib/core/cutover/events.ts'
@@ -57,7 +56,6 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
   const dropped: Bytes[] = []
   const cores: Bytes[] = []
   const rebuilt: Bytes[] = []
-  const demand = new AbortController()
   const published: { event: string; facts: Facts }[] = []
   const events: Event[] = []
   const all = new Map([1, 2, 3, 9].map((n) => [name(n), artifact(n)]))
@@ -86,7 +84,6 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
         yield* await Promise.resolve([fromText('bundle')])
       },
       waitForHolder: () => Promise.resolve(),
-      waitForDemand: (_core, signal) => waitForAbort(AbortSignal.any([signal, demand.signal])),
       rebuild: async ({ tree }) => {
         rebuilt.push(tree.key)
         return 'rebuilt'
@@ -123,7 +120,7 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
   })
   fetcher.open()
   t.teardown(async () => await fetcher.close())
-  return { fetcher, home, clock, fetches, dropped, cores, published, events, rebuilt, demand }
+  return { fetcher, home, clock, fetches, dropped, cores, published, events, rebuilt }
 }
 
 async function firstEvent(events: readonly Event[]): Promise<Event> {
@@ -213,17 +210,12 @@ test('cores are dropped with their release unless a kept release shares them', a
   )
 })
 
-test('a core that waits for demand delays nothing, and is not rebuilt once it is dropped', async (t) => {
-  const { fetcher, dropped, rebuilt, demand } = await openFetcher(t)
+test('each core is rebuilt once, although no peer has asked for it', async (t) => {
+  const { fetcher, rebuilt } = await openFetcher(t)
   for (const n of [1, 2, 2]) fetcher.seed(name(n))
-  await sleep(5)
-  fetcher.drop([name(1)], [name(2)])
-  while (dropped.length < 2) await sleep(5)
-  t.alike(rebuilt, [])
-  demand.abort()
-  while (rebuilt.length === 0) await sleep(5)
+  while (rebuilt.length < 2) await sleep(5)
   await fetcher.close()
-  t.alike(rebuilt, [id(2)])
+  t.alike(rebuilt, [id(1), id(2)])
 })
 
 test('S52 a node that builds fetches only the source', async (t) => {

@@ -1,19 +1,12 @@
 /** Upload limits, peer priority and seeding policy. */
-import { setTimeout as sleep } from 'node:timers/promises'
-import test, { type TestContext } from 'brittle'
+import test from 'brittle'
 import { packTree } from '../../../../lib/core/artifact/pack.ts'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'
 import { shouldSeedFully } from '../../../../lib/net/feed/seeding-policy.ts'
 import { artifactOf, disk, noise, writeTree } from '../../../support/core/artifact/trees.ts'
 import { baseOf, publish, release, spec } from '../../../support/net/feed/releases.ts'
-import {
-  link,
-  openStore,
-  type End,
-  type Link,
-  type TestStore
-} from '../../../support/net/feed/stores.ts'
+import { link, openStore, type Link } from '../../../support/net/feed/stores.ts'
 import { DrivenClock } from '../../../support/clocks.ts'
 import { until } from '../../../support/wait.ts'
 import { codeOf } from '../../../support/error-code.ts'
@@ -110,7 +103,7 @@ test('trees above the seeding quota are not rebuilt', async (t) => {
   )
 })
 
-test('a stable quarter of the nodes seeds a large tree', (t) => {
+test('every node keeps a tree of any size, and a stable quarter does under sparse', (t) => {
   const large = { key: new Uint8Array(32).fill(3), blocks: 9_000, bytes: 300_000_000 }
   const small = { ...large, bytes: 10_000_000 }
   const tickets = Array.from({ length: 400 }, (_, i) => {
@@ -118,94 +111,10 @@ test('a stable quarter of the nodes seeds a large tree', (t) => {
     new DataView(ticket.buffer).setUint32(0, i)
     return ticket
   })
-  for (const [seed, core] of [
-    ['full', large],
-    ['sparse', small]
-  ] as const) {
-    const drawn = tickets.filter((ticket) => shouldSeedFully(seed, ticket, core))
-    t.ok(drawn.length > 60 && drawn.length < 140, `${drawn.length} of 400 carry it`)
-    t.ok(drawn.every((ticket) => shouldSeedFully(seed, ticket, core)))
-  }
-  t.ok(tickets.every((ticket) => shouldSeedFully('full', ticket, small)))
+  const drawn = tickets.filter((ticket) => shouldSeedFully('sparse', ticket, small))
+  t.ok(drawn.length > 60 && drawn.length < 140, `${drawn.length} of 400 carry it`)
+  t.ok(drawn.every((ticket) => shouldSeedFully('sparse', ticket, small)))
+  t.ok(tickets.every((ticket) => shouldSeedFully('full', ticket, large)))
   t.ok(shouldSeedFully('full', null, large), 'a publisher always seeds')
   t.absent(tickets.some((ticket) => shouldSeedFully('off', ticket, small)))
-})
-
-/** A seeder with a large core, which it keeps advertising, and nodes that have only its files. */
-async function besideSeeder(t: TestContext) {
-  const root = await t.tmp()
-  const folder = await writeTree(`${root}/from`, { app: noise(5 * MIB, 5) })
-  const pack = await packTree(disk, folder)
-  const artifact = artifactOf(pack)
-  const seeder = await openStore(t, `${root}/seeder`)
-  await seeder.store.buildTreeCore(pack)
-  seeder.store.holders(artifact.tree)
-  const openNode = async (name: string) => {
-    const node = await openStore(t, `${root}/${name}`, { stallMs: 3 * SECOND })
-    return { ...node, wire: link(t, seeder, node) }
-  }
-  const waitOn = ({ store }: TestStore, signal = new AbortController().signal) => {
-    const state = { isDemanded: false }
-    void store.waitForDemand(artifact.tree, signal).then(() => (state.isDemanded = true))
-    return state
-  }
-  return { root, folder, artifact, openNode, waitOn }
-}
-
-/** Only peers that name their network ask for folders. */
-function inNetwork({ store }: TestStore): End {
-  const peer = { network: noise(32, 1), isBehind: false }
-  return { store: { replicate: (stream) => store.replicate(stream, peer) } }
-}
-
-test('a large core is rebuilt only once a peer may need it', async (t) => {
-  const { root, folder, artifact, openNode, waitOn } = await besideSeeder(t)
-  const [left, asked, counted, unused] = await Promise.all([
-    openNode('left'),
-    openNode('asked'),
-    openNode('counted'),
-    openNode('unused')
-  ])
-  link(t, unused, asked)
-  const stop = new AbortController()
-  const waits = [waitOn(left), waitOn(asked), waitOn(counted), waitOn(unused, stop.signal)]
-  const demanded = (): string => waits.map(({ isDemanded }) => Number(isDemanded)).join('')
-  await sleep(2 * SECOND)
-  t.is(demanded(), '0000', 'not beside a seeder, and not for a node that waits too')
-
-  await left.wire.cut()
-  await sleep(1.5 * SECOND)
-  t.is(demanded(), '0000', 'not while the seeder may return')
-  await until(() => demanded() === '1000')
-  t.pass('when the seeder has left')
-
-  const late = await openStore(t, `${root}/late`)
-  link(t, asked, late)
-  const fetched = late.store.fetchTree(artifact, { into: `${root}/into` })
-  await until(() => demanded() === '1100')
-  t.is(await asked.store.rebuild(artifact, folder), 'rebuilt', 'for a peer that downloads it')
-  await fetched
-  await verifyTree(disk, `${root}/into`, artifact)
-
-  const publisher = await openStore(t, `${root}/publisher`)
-  await publisher.store.buildTreeCore(await packTree(disk, folder))
-  link(t, inNetwork(publisher), inNetwork(counted))
-  publisher.store.seeders(artifact)
-  await until(() => demanded() === '1110')
-  t.pass('for a publisher that counts copies')
-
-  stop.abort()
-  await until(() => demanded() === '1111')
-})
-
-test('a node without a seeder, or with a small core, rebuilds it unasked', async (t) => {
-  const { root, artifact, openNode, waitOn } = await besideSeeder(t)
-  const [alone, other] = [await openStore(t, `${root}/a`), await openStore(t, `${root}/b`)]
-  const { signal } = new AbortController()
-  await alone.store.waitForDemand(artifact.tree, signal)
-  link(t, alone, other)
-  const wait = waitOn(other)
-  await until(() => wait.isDemanded)
-  await (await openNode('node')).store.waitForDemand({ ...artifact.tree, bytes: MIB }, signal)
-  t.pass('all three waits have ended')
 })
