@@ -72,6 +72,9 @@ export const volumesFolder = 'image-volumes'
 /** A file beside a metadata layer, if the image has no 32-bit program. */
 export const only64BitMark = 'only-64-bit'
 
+/** The attribute of an overlay's file whose data is that of a file in a lower layer. */
+export const metacopy = 'trusted.overlay.metacopy'
+
 /** Holds a folder for each release; see `useLayer`. */
 export function layersFolder(home: string): string {
   return join(home, 'containers', 'layers')

@@ -17,13 +17,12 @@ import { toChars } from '../../core/base/bytes.ts'
 import type { ImageEntry, Inode } from '../../core/records/image/types.ts'
 import { withFileSync } from '../system/files.ts'
 import { runHelper } from './helper.ts'
-import { only64BitMark } from './job.ts'
+import { metacopy, only64BitMark } from './job.ts'
 import { setAttribute } from './syscalls.ts'
 
 type FileEntry = Extract<ImageEntry, { tag: 'file' }>
 
-/** Marks a file whose data is that of the file below it, or of the one that `redirect` names. */
-const metacopy = 'trusted.overlay.metacopy'
+/** Names the file that has the data of a `metacopy`, unless that is the one below it. */
 const redirect = 'trusted.overlay.redirect'
 /** Below every file system's limit of links to one inode. */
 const whiteoutsPerInode = 1_000

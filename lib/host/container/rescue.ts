@@ -1,62 +1,80 @@
 /** Keeps what an app has written into its container outside the volumes, in the folder `rescued/`. */
 import { execFile } from 'node:child_process'
+import { fstatSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { OtaError } from '../../core/base/errors.ts'
-import { MIB, SECOND } from '../../core/base/units.ts'
+import { SECOND } from '../../core/base/units.ts'
+import { loadLockAddon } from '../system/addons.ts'
 import {
   isScratch,
   listFiles,
   rescuedFolder,
   rescuePrefix,
+  scratchFolderOf,
   type ListedFile
 } from '../system/app-files.ts'
-import { isAccessible, unlessGone } from '../system/files.ts'
+import { isAccessible, unlessGone, unlessUnreadable, withFileSync } from '../system/files.ts'
 import { isSystemError } from '../system/system-errors.ts'
 import { helperEnv } from './helper.ts'
-import { writableFolder, type ContainerName } from './job.ts'
+import { metacopy, writableFolder, type ContainerName } from './job.ts'
+import { bytesOf, rescuedBytesMax, surplusRescues, type RescuedSizes } from './rescue-limit.ts'
 
 /** A file beside the writable layer of an app's container. It names the release, and dates the start. */
 const startMark = 'release'
-const rescuesMax = 8
-const rescuedBytesMax = 1024 * MIB
+/** Only the newest rescues are read, so that a container's stop takes no longer as they add up. */
+const rescuesReadMax = 64
 /** An entrypoint writes the configuration in `/etc` within this time, and again at each start. */
 const configureMs = 30 * SECOND
-/** Besides those that `isScratch` knows by their name. */
+/** Besides those that `scratchFolderOf` knows. */
 const runtimeFolders =
-  /^(?:var\/)?(?:run|lock)\/|^var\/lib\/(?:nginx|php\/sessions)\/|(?:^|\/)(?:staticfiles|storage\/framework)\//
-/** Left out of a rescue. Other logs stay, since they may belong to a database. */
+  /^(?:var\/)?(?:run|lock)\/|^var\/lib\/(?:nginx|php\/sessions)\/|^(?:.*?\/)?(?:staticfiles|storage\/framework)\//
+/** Event stores and queues give this name to the folder of their records. */
+const appLogFolder = /^(?!var\/log\/)(?:.*\/)?logs?\/$/i
+/** Left out of a rescue. Folders of the same names elsewhere stay, since they may belong to a database. */
 const systemScratch = ['tmp', 'run', 'var/tmp', 'var/run', 'var/cache', 'var/log']
+/** Linux's `O_PATH`, which opens no device. */
+const pathOnly = 0o1000_0000
 
+/** A container's writable layer, or what was rescued of it. */
 interface Layer {
   readonly upper: string
-  /** The image's files; null once the layer has been rescued. */
-  readonly lower: string | null
   readonly startMs: number
 }
+
+/**
+ * `data` raises the alarm. `any` file outside the usual folders for temporary files, caches and logs
+ * causes a rescue, whatever its name, as does one in an `appLogFolder`. `all` includes those folders.
+ */
+type Wanted = 'data' | 'any' | 'all'
 
 /** Marks a container whose files are rescued when it is removed. */
 export async function markForRescue(container: ContainerName, release: string): Promise<void> {
   await fs.writeFile(join(writableFolder(container.home), container.name, startMark), release)
 }
 
-/** The first few files of data that containers have written outside their volumes, as absolute paths. */
+/**
+ * The first few files of data that containers have written outside their volumes, as absolute paths.
+ * Without any, it names the folder of the rescues once they take much space.
+ */
 export async function unkeptFiles(home: string, max: number): Promise<readonly string[]> {
-  const names = (await unlessGone(fs.readdir(writableFolder(home)))) ?? []
-  const running = await Promise.all(names.map(async (name) => await readLayer({ home, name })))
-  const rescued = (await listRescues(home)).map((upper) => ({ upper, lower: null, startMs: 0 }))
+  const rescues = await listRescues(home)
   const paths: string[] = []
-  for (const layer of [...rescued, ...running])
-    if (layer !== null && paths.length < max) paths.push(...(await findData(layer, max)))
-  return paths
+  for (const layer of [...rescues, ...(await listRunning(home))])
+    if (paths.length < max) paths.push(...(await findFiles(layer, 'data', { max })))
+  // The limits leave the largest and the newest copy of a log.
+  if (paths.length > 0 || rescues.length <= 2) return paths
+  const isLarge =
+    rescues.length >= rescuesReadMax || bytesOf(await measure(rescues)) > rescuedBytesMax
+  return isLarge ? [join(home, rescuedFolder)] : []
 }
 
-/** Moves the writable layer of a stopped container to `rescued/`, if the app has written data there. */
+/** Moves the writable layer of a stopped container to `rescued/`, if the app has written a file there. */
 export async function rescueFiles(container: ContainerName): Promise<void> {
   const layer = await readLayer(container)
-  if (layer === null || (await findData(layer, 1)).length === 0) return
-  await unlessUnreadable(async () => await removeNonData(layer))
+  if (layer === null || (await findFiles(layer, 'any')).length === 0) return
+  await isReadable(async () => await removeNonData(layer))
   const root = join(container.home, rescuedFolder)
   const time = new Date().toISOString().replaceAll(/[-:]/g, '')
   const into = join(root, `${rescuePrefix}${time}-${container.name}`)
@@ -64,13 +82,29 @@ export async function rescueFiles(container: ContainerName): Promise<void> {
   await fs.mkdir(root, { recursive: true, mode: 0o700 })
   await fs.chmod(layer.upper, 0o700)
   await runOn('mv', ['-T', layer.upper], into)
-  await limitRescues(container.home, into)
+  await fs.utimes(into, new Date(), new Date(layer.startMs))
+  const rescues = await measure(await listRescues(container.home))
+  for (const { upper } of surplusRescues(rescues)) await removeDeep(upper)
 }
 
-/** The folder `path` of the newest container whose rescued files include it; null if there is none. */
+/** The folder `path` of the newest rescue that has data there, or else any file; null if there is none. */
 export async function findRescued(home: string, path: string): Promise<string | null> {
-  for (const rescue of (await listRescues(home)).toReversed())
-    if (await isRealFolder(rescue, path)) return join(rescue, path)
+  return await findFolder((await listRescues(home)).toReversed(), path)
+}
+
+/** The same among the layers that are yet to be rescued. */
+export async function findUnrescued(home: string, path: string): Promise<string | null> {
+  return await findFolder(await listRunning(home), path)
+}
+
+async function findFolder(layers: readonly Layer[], path: string): Promise<string | null> {
+  for (const wanted of ['data', 'any', 'all'] as const) {
+    for (const layer of layers) {
+      if (!(await isRealFolder(layer.upper, path))) continue
+      if ((await findFiles(layer, wanted, { below: path })).length > 0)
+        return join(layer.upper, path)
+    }
+  }
   return null
 }
 
@@ -82,75 +116,88 @@ export async function removeDeep(path: string): Promise<void> {
 async function readLayer({ home, name }: ContainerName): Promise<Layer | null> {
   const folder = join(writableFolder(home), name)
   const mark = await unlessGone(fs.stat(join(folder, startMark)))
-  if (mark === null) return null
-  const release = (await unlessGone(fs.readFile(join(folder, startMark), 'utf8'))) ?? ''
-  const lower = join(home, 'versions', release, 'rootfs')
-  return { upper: join(folder, 'upper'), lower, startMs: mark.mtimeMs }
+  return mark && { upper: join(folder, 'upper'), startMs: mark.mtimeMs }
 }
 
-/** A layer that cannot be read may hold data. */
-async function findData(layer: Layer, max: number): Promise<string[]> {
+async function listRunning(home: string): Promise<readonly Layer[]> {
+  const names = (await unlessGone(fs.readdir(writableFolder(home)))) ?? []
+  const layers = await Promise.all(names.map(async (name) => await readLayer({ home, name })))
+  return layers.filter((layer) => layer !== null)
+}
+
+/** Oldest first. The time of a rescue's folder is that of its container's start. */
+async function listRescues(home: string): Promise<readonly Layer[]> {
+  const root = join(home, rescuedFolder)
+  const names = ((await unlessGone(fs.readdir(root))) ?? []).toSorted()
+  const rescues: Layer[] = []
+  for (const name of names.filter((one) => one.startsWith(rescuePrefix)).slice(-rescuesReadMax)) {
+    const stats = await unlessGone(fs.stat(join(root, name)))
+    if (stats !== null) rescues.push({ upper: join(root, name), startMs: stats.mtimeMs })
+  }
+  return rescues
+}
+
+/** Up to `max` files that are not empty. A layer that cannot be read may hold data. */
+async function findFiles(
+  { upper, startMs }: Layer,
+  wanted: Wanted,
+  { max = 1, below = '/' } = {}
+): Promise<string[]> {
+  const inLayer = (path: string): string => join(below, path).slice(1)
+  const isSkipped = (path: string): boolean => {
+    const folder = wanted === 'all' ? null : usualFolderOf(inLayer(path))
+    return folder !== null && (wanted === 'data' || !appLogFolder.test(folder))
+  }
+  const isData = ({ path, stats }: ListedFile): boolean =>
+    !isScratch(path) && !(inLayer(path).startsWith('etc/') && stats.ctimeMs < startMs + configureMs)
   const found: string[] = []
-  const isRead = await unlessUnreadable(async () => {
-    for await (const file of listFiles(layer.upper, isTemporary)) {
-      if (file.stats.size === 0 || !(await isOwnFile(layer, file))) continue
-      if (found.push(join(layer.upper, file.path)) >= max) return
+  const isRead = await isReadable(async () => {
+    for await (const file of listFiles(join(upper, below), isSkipped)) {
+      if (file.stats.size === 0 || (wanted === 'data' && !isData(file))) continue
+      if (isOwnFile(file) && found.push(join(upper, below, file.path)) >= max) return
     }
   })
-  return isRead || found.length > 0 ? found : [layer.upper]
+  return isRead || found.length > 0 ? found : [upper]
 }
 
-function isTemporary(path: string): boolean {
-  return isScratch(path) || runtimeFolders.test(path)
+function usualFolderOf(path: string): string | null {
+  return runtimeFolders.exec(path)?.[0] ?? scratchFolderOf(path)
 }
 
-/** Whether the entry is a file whose content the next start would lack. */
-async function isOwnFile({ lower, startMs }: Layer, { path, stats }: ListedFile): Promise<boolean> {
-  if (!stats.isFile() || (path.startsWith('etc/') && stats.ctimeMs < startMs + configureMs))
-    return false
-  // After a change of owner or mode, the layer has an entry of the same size and time, without data.
-  const mayBeEmpty = stats.mtimeMs < startMs || stats.blocks === 0
-  if (lower === null || !mayBeEmpty) return true
-  const shipped = await fs.lstat(join(lower, path)).catch(() => null)
-  return shipped?.isFile() !== true || shipped.size !== stats.size
+/** False for a file of the image that has only a new owner, mode or name: its entry has no data. */
+function isOwnFile({ at, stats }: ListedFile): boolean {
+  return stats.isFile() && unlessUnreadable(() => withFileSync(at, pathOnly, readMark)) === null
+}
+
+/** A running container can replace a file with a link to a device of the host, which must stay closed. */
+function readMark(place: number): ArrayBuffer | null {
+  if (!fstatSync(place).isFile()) return null
+  const path = `/proc/self/fd/${place}`
+  return withFileSync(path, 'r', (fd) => loadLockAddon().getAttrSync?.(fd, metacopy) ?? null)
 }
 
 /** Also removes the devices that stand for deleted files. */
-async function removeNonData(layer: Layer): Promise<void> {
+async function removeNonData({ upper }: Layer): Promise<void> {
   for (const path of systemScratch)
-    if (await isRealFolder(layer.upper, path)) await removeDeep(join(layer.upper, path))
-  for await (const file of listFiles(layer.upper))
-    if (!file.stats.isSymbolicLink() && !(await isOwnFile(layer, file))) await fs.unlink(file.at)
+    if (await isRealFolder(upper, path)) await removeDeep(join(upper, path))
+  for await (const file of listFiles(upper))
+    if (!file.stats.isSymbolicLink() && !isOwnFile(file)) await fs.unlink(file.at)
 }
 
-/**
- * Removes the smallest first: an app that has lost its files and keeps restarting must not displace
- * them. The largest and the newest always stay.
- */
-async function limitRescues(home: string, newest: string): Promise<void> {
-  const rescues: { readonly path: string; readonly bytes: number }[] = []
-  for (const path of await listRescues(home)) {
-    let bytes = 0
-    await unlessUnreadable(async () => {
-      for await (const { stats } of listFiles(path)) bytes += stats.size
+/** A usual folder counts as one path. A rescue that cannot be read whole has a path of its own. */
+async function measure(rescues: readonly Layer[]) {
+  const measured: (Layer & { readonly sizes: RescuedSizes })[] = []
+  for (const rescue of rescues) {
+    const sizes = new Map<string, number>()
+    const isRead = await isReadable(async () => {
+      for await (const { path, stats } of listFiles(rescue.upper)) {
+        const key = usualFolderOf(path) ?? path
+        if (stats.isFile() && stats.size > 0) sizes.set(key, (sizes.get(key) ?? 0) + stats.size)
+      }
     })
-    rescues.push({ path, bytes })
+    measured.push({ ...rescue, sizes: isRead ? sizes : sizes.set(rescue.upper, 0) })
   }
-  const [largest, ...others] = rescues.toSorted((a, b) => b.bytes - a.bytes)
-  const always = rescues.filter((one) => one === largest || one.path === newest)
-  let [count, total] = [always.length, always.reduce((sum, { bytes }) => sum + bytes, 0)]
-  for (const { path, bytes } of others.filter((one) => !always.includes(one))) {
-    count += 1
-    total += bytes
-    if (count > rescuesMax || total > rescuedBytesMax) await removeDeep(path)
-  }
-}
-
-/** Oldest first. */
-async function listRescues(home: string): Promise<readonly string[]> {
-  const root = join(home, rescuedFolder)
-  const names = ((await unlessGone(fs.readdir(root))) ?? []).toSorted()
-  return names.filter((name) => name.startsWith(rescuePrefix)).map((name) => join(root, name))
+  return measured
 }
 
 /** A container can replace any folder with a link that leads out of its layer. */
@@ -161,7 +208,7 @@ async function isRealFolder(top: string, path: string): Promise<boolean> {
 }
 
 /** False after a system error. */
-async function unlessUnreadable(read: () => Promise<void>): Promise<boolean> {
+async function isReadable(read: () => Promise<void>): Promise<boolean> {
   try {
     await read()
     return true

@@ -1,5 +1,6 @@
 /** Creates, seeds and mounts a container's volumes. */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'
@@ -9,7 +10,8 @@ import { helperEnv } from './helper.ts'
 import { findInRoot } from './image-root.ts'
 import { containerPaths, runtimeFolder, volumesFolder } from './job.ts'
 import type { BindMount, ContainerJob } from './job.ts'
-import { findRescued } from './rescue.ts'
+import { findRescued, findUnrescued, removeDeep } from './rescue.ts'
+import { requireRoomFor } from './volume-room.ts'
 import { bindMount } from './syscalls.ts'
 import type { ContainerUser } from './user.ts'
 import { waitForLock } from '../system/file-lock.ts'
@@ -17,12 +19,22 @@ import { syncPathSync } from '../system/files.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = fs.constants
 const seedTimeoutMs = 10 * MINUTE
+const copyFlags = ['-a', '--no-preserve=xattr,context', '--remove-destination', '-T']
 
 interface Container {
   readonly bundle: string
   /** The image's mounted root. */
   readonly root: string
   readonly user: ContainerUser
+}
+
+interface Place {
+  /** Of the volume on the host. */
+  readonly path: string
+  /** Of the volume in the container. */
+  readonly destination: string
+  /** Where a new volume is assembled, in a folder that only root can enter. */
+  readonly staging: string
 }
 
 /** What the image has at the path of a volume. */
@@ -43,8 +55,6 @@ export async function mountVolumes(
   container: Container
 ): Promise<readonly BindMount[]> {
   if (state === null) return []
-  const findFiles = async (path: string) => (isApp ? await findRescued(home, path) : null)
-  const rescued = await Promise.all(image.volumes.map(findFiles))
   const lock = await waitForLock(join(runtimeFolder(home), 'volumes.lock'), seedTimeoutMs)
   const opened: number[] = []
   const enter = (parent: string, name: string): string => {
@@ -57,18 +67,21 @@ export async function mountVolumes(
   try {
     // Root in a container can create set-id files, which no user of the host may reach.
     const top = restrictToRoot(enter(state, volumesFolder))
-    const staging = join(restrictToRoot(descend(top, containerPaths.node)), 'seed')
-    return [...image.volumes, containerPaths.state].map((destination, index) => {
+    const own = restrictToRoot(descend(top, containerPaths.node))
+    const staging = join(own, 'seed')
+    const mounts: BindMount[] = []
+    for (const [index, destination] of [...image.volumes, containerPaths.state].entries()) {
       const parent = descend(top, dirname(destination))
-      const isNew = !fs.lstatSync(join(parent, basename(destination)), { throwIfNoEntry: false })
-      if (isNew) seed({ parent, destination, staging }, container, rescued[index] ?? null)
+      const place = { path: join(parent, basename(destination)), destination, staging }
+      const isNew = await createVolume({ home, isApp }, place, container)
       const volume = enter(parent, basename(destination))
       if (!isNew && isEmpty(volume)) reseed({ volume, destination, staging }, container)
       const source = join(container.bundle, 'volumes', String(index))
       fs.mkdirSync(source, { recursive: true })
       bindMount(volume, source)
-      return { source, destination, isWritable: isStateReadOnly !== true }
-    })
+      mounts.push({ source, destination, isWritable: isStateReadOnly !== true })
+    }
+    return mounts
   } finally {
     for (const fd of opened) fs.closeSync(fd)
     lock.close()
@@ -94,17 +107,51 @@ function openFolder(path: string): number {
   }
 }
 
-/** A new volume appears complete or not at all. It takes over what was `rescued` from its path. */
-function seed(
-  { parent, destination, staging }: Record<'parent' | 'destination' | 'staging', string>,
+/**
+ * Returns false if the volume exists. The app's first start takes over what was rescued from its path.
+ * A release command runs while the old version still has those files, so its volume is provisional.
+ */
+async function createVolume(
+  { home, isApp }: Pick<ContainerJob, 'home'> & { readonly isApp: true | undefined },
+  place: Place,
+  container: Container
+): Promise<boolean> {
+  const { path, destination, staging } = place
+  const name = createHash('sha256').update(destination).digest('hex').slice(0, 16)
+  const mark = join(dirname(staging), `provisional-${name}`)
+  const exists = fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined
+  const isOpen = !exists || fs.existsSync(mark)
+  const rescued = isApp && isOpen ? await findRescued(home, destination) : null
+  if (!isApp && !exists && (await findUnrescued(home, destination)) !== null)
+    fs.writeFileSync(mark, '')
+  if (exists && rescued !== null)
+    fs.renameSync(path, join(dirname(staging), `replaced-${basename(destination)}-${Date.now()}`))
+  if (isApp && isOpen) fs.rmSync(mark, { force: true })
+  if (exists && rescued === null) return false
+  await seed(place, container, rescued)
+  return true
+}
+
+/** A new volume appears complete or not at all. */
+async function seed(
+  { path, destination, staging }: Place,
   container: Container,
   rescued: string | null
-): void {
-  stage(destination, staging, container)
-  if (rescued !== null) copyInto(staging, rescued)
-  fs.renameSync(staging, join(parent, basename(destination)))
-  syncPathSync(parent)
-  if (rescued !== null) run('rm', ['-rf', '--', rescued])
+): Promise<void> {
+  try {
+    stage(destination, staging, container)
+    // Links take no space, but cannot lead to another mount.
+    if (rescued !== null && !tryToLink(staging, rescued)) {
+      stage(destination, staging, container)
+      await requireRoomFor([rescued], staging)
+      copyInto(staging, rescued)
+    }
+    fs.renameSync(staging, path)
+  } finally {
+    await removeDeep(staging)
+  }
+  syncPathSync(dirname(path))
+  if (rescued !== null) await removeDeep(rescued)
 }
 
 /** An empty volume is filled in place, because another container may have it mounted. */
@@ -154,8 +201,15 @@ function stage(destination: string, staging: string, container: Container): void
 }
 
 function copyInto(folder: string, source: string): void {
-  run('cp', ['-a', '--no-preserve=xattr,context', '--remove-destination', '-T', source, folder])
+  run('cp', [...copyFlags, source, folder])
   run('sync', ['-f', folder])
+}
+
+function tryToLink(folder: string, source: string): boolean {
+  const args = [...copyFlags, '--link', source, folder]
+  if (spawnSync('cp', args, { env: helperEnv, stdio: 'ignore' }).status !== 0) return false
+  run('sync', ['-f', folder])
+  return true
 }
 
 function isEmpty(path: string): boolean {

@@ -6,6 +6,8 @@ import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 export interface LockAddon {
   /** Throws `EAGAIN` if the lock is taken. A length of 0 covers the whole file. */
   tryLock(fd: number, offset: number, length: number, exclusive: boolean): void
+  /** An extended attribute; null if the file lacks it. Not provided on Bare. */
+  getAttrSync?(fd: number, name: string): ArrayBuffer | null
 }
 
 /** Loading the addons without this version of Node-API ends the process with a segmentation fault. */

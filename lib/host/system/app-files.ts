@@ -33,10 +33,19 @@ const numberedLog = /^\d+\.log$/
 /** Of the entries of one folder that are read at once. */
 const batchSize = 256
 
-/** Whether a relative path is a temporary file, a cache or a log. A folder's path ends with a slash. */
+/**
+ * Whether a relative path looks like a temporary file, a cache or a log. A folder's path ends with a
+ * slash. This is a guess, so it must not decide that a file is deleted.
+ */
 export function isScratch(path: string): boolean {
   const name = path.slice(path.lastIndexOf('/') + 1)
   return scratchFolder.test(path) || (scratchName.test(name) && !numberedLog.test(name))
+}
+
+/** The outermost of the usual folders for such files that has `path`, with a slash at its end; or null. */
+export function scratchFolderOf(path: string): string | null {
+  const found = scratchFolder.exec(path)
+  return found && path.slice(0, found.index + found[0].length)
 }
 
 /**

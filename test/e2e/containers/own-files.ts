@@ -103,7 +103,6 @@ async function runProgram(cluster: Cluster, program: Program): Promise<void> {
     await program.use(port)
     program.verify?.(port, ++uses)
     assert.deepEqual(await unkeptFiles(home, 16), [])
-    assert.ok(!fs.existsSync(join(home, 'rescued')), 'files were rescued')
   }
   await writeFastPlan(cluster)
   for (const version of ['1.0.0', '2.0.0']) {

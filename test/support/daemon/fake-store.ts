@@ -37,7 +37,6 @@ export class FakeStore implements Store {
     })
   }
 
-
   async fetchCore(): Promise<void> {}
 
   plainBlocks(): AsyncGenerator<Bytes> {

@@ -19,6 +19,7 @@ import { useLayer } from '../../../container/layer.ts'
 import { removeAbandoned } from '../../../container/remove.ts'
 import { removeDeep, unkeptFiles } from '../../../container/rescue.ts'
 import { installedRuntime } from '../../../container/runtime.ts'
+import { checkRoomForVolumes } from '../../../container/volume-room.ts'
 import { onDisk } from '../../../system/system-errors.ts'
 import { containerCommand } from '../../../container/starter-command.ts'
 import type { Jail } from '../../../sandbox/jail/jail.ts'
@@ -217,6 +218,13 @@ function bind(source: string, destination: string, isWritable: boolean): BindMou
   return { source, destination, isWritable }
 }
 
+/** The old version loses its files when it stops, so it keeps running if the new one could not get them. */
+async function checkVolumeRoom({ home, spec }: Installation): Promise<void> {
+  const state = join(home.gens.folder, 'live')
+  const check = async () => await checkRoomForVolumes(home.path, state, settingsOf(spec).volumes)
+  await onDisk('measure', state, check)
+}
+
 /** Done ahead, so that it is no part of a handover's pause. */
 async function buildLayer({ home, spec }: Installation): Promise<void> {
   // The check of the release's requirements reports what the host lacks, with the remedy.
@@ -251,7 +259,10 @@ export const containerRunner: Runner = {
     const { argv, isolation } = settingsOf(spec)
     return [spec.overridden && argv, isolation?.hostPorts]
   },
-  install: buildLayer,
+  async install(app) {
+    await checkVolumeRoom(app)
+    await buildLayer(app)
+  },
   collect: collectLayers,
   requirements: containerRequirements,
   checks: {
