@@ -85,6 +85,7 @@ export const EXIT = {
   NO_SPACE: 30, // Not enough disk space.
   NO_PERMISSION: 30, // Access to a file or port was denied.
   DISK_MISSING: 30, // The disk of `persist/` is not mounted. The app starts once it is.
+  STATE_UNUSABLE: 30, // `state/live` was replaced, or its disk is missing. `status` names the remedy.
   LOCKED: 30, // Another process is using this home.
   STORE_MOVED: 30, // The core store was copied or moved. Using two copies would fork its feeds.
   JOURNAL_DAMAGED: 30, // The journal cannot be repaired. The app runs, but installs stop.

@@ -28,8 +28,8 @@ export function clockFault(subject: Subject): Finding | null {
 
 export function partsFault(subject: Subject): Finding | null {
   const { parts: all = [], disk } = subject.node.faults ?? {}
-  const persist = all.find(({ part }) => part === 'persist')
-  if (persist !== undefined) return missingDisk(subject, persist)
+  const data = all.find(lacksData)
+  if (data !== undefined) return missingData(subject, data)
   const probe = probeFault(all)
   if (probe !== undefined) return otherInstance(subject, probe)
   // A fault of the disk explains that of the cache, and is listed itself.
@@ -50,13 +50,21 @@ export function partsFault(subject: Subject): Finding | null {
   }
 }
 
-function missingDisk(subject: Subject, fault: PartFault): Finding {
-  const purpose = 'if the disk cannot be mounted, to see how to accept the loss'
+/** Whether the node holds back its app for this fault. */
+export function lacksData({ part }: PartFault): boolean {
+  return part === 'persist' || part === 'state'
+}
+
+function missingData(subject: Subject, fault: PartFault): Finding {
+  const [until, purpose] =
+    fault.part === 'state'
+      ? ['that is repaired', 'to see the cause and the remedy']
+      : ['that disk is mounted', 'if the disk cannot be mounted, to see how to accept the loss']
   return {
     kind: 'parts',
     severity: 'critical',
     release: null,
-    text: `${describePart(fault)}; the app starts only once that disk is mounted`,
+    text: `${describePart(fault)}; the app starts only once ${until}`,
     figure: null,
     remedies: [onNode(subject, purpose, { kind: 'node-status' })]
   }
@@ -106,6 +114,7 @@ export function describePart({ part, number, code }: PartFault): string {
   if (part === 'tcp' || part === 'udp')
     return `cannot accept peers on ${part.toUpperCase()} port ${number} (${code})`
   if (part === 'persist') return 'lacks the disk of its folder persist/'
+  if (part === 'state') return 'cannot use its folder state/live'
   if (part === 'cache') return `cannot open its cache, so it downloads no release (${code})`
   return part === 'mirror' ? `cannot use its mirror ${number} (${code})` : `${part} fails (${code})`
 }

@@ -18,7 +18,7 @@ import {
 } from './fault-text.ts'
 import { describeSuspects, suspectedVariables } from './last-change.ts'
 import { hasRecovered, mayBeOver, recoveredText, worksAgain } from './observation.ts'
-import { clockFault, partsFault } from './machine-problems.ts'
+import { lacksData, clockFault, partsFault } from './machine-problems.ts'
 import {
   abort,
   acceptOutput,
@@ -97,7 +97,7 @@ function noApp(subject: Subject): Finding | null {
   const { release, state, reason, faults: { app, parts, plannedSwitch } = {} } = subject.node
   if (release === null) return noRelease(subject)
   // A missing disk is listed itself, and no other version would help.
-  if (parts?.some(({ part }) => part === 'persist') === true) return null
+  if (parts?.some(lacksData) === true) return null
   const isOverdue = app !== undefined && (app.forMs >= graceMs || app.health === 'failing')
   const isReported = state === 'down' || (state === 'unhealthy' && !runsRegression(subject.node))
   if (!isOverdue && !isReported) return null

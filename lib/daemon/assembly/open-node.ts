@@ -284,14 +284,16 @@ function followWithdrawals(
   })
 }
 
+const dataAlarms = { persist: 'DISK_MISSING', state: 'STATE_UNUSABLE' } as const
+
 function partFaults(
   { mirrors }: DaemonContext,
   { openError }: ReleaseStore,
   { ports }: GossipNetwork,
   { persistDisk }: Deployer
 ): readonly PartFault[] {
-  const disk =
-    persistDisk.fault === null ? [] : [{ part: 'persist', number: 0, code: 'DISK_MISSING' }]
+  const part = persistDisk.faultyPart
+  const disk = part === null ? [] : [{ part, number: 0, code: dataAlarms[part] }]
   const cache = openError === null ? [] : [{ part: 'cache', number: 0, code: openError.code }]
   return [...disk, ...cache, ...ports.faults, ...mirrors.faults]
 }
@@ -302,7 +304,7 @@ function hostAlarms(
 ): readonly Code[] {
   const codes: Code[] = repair.trees?.isPending === true ? ['BAD_TREE'] : []
   if (folders.written.paths.length > 0) codes.push('NOT_PERSISTED')
-  if (persistDisk.fault !== null) codes.push('DISK_MISSING')
+  if (persistDisk.faultyPart !== null) codes.push(dataAlarms[persistDisk.faultyPart])
   return status.hasClone ? [...codes, 'SLOT_CLASH'] : codes
 }
 

@@ -375,8 +375,8 @@ export class Deployer extends Resource {
     const isRunning = Object.values(view.slots).some(
       (slot) => slot?.status === 'up' || slot?.status === 'ending'
     )
-    const { path, user, runnerFolders } = this.home
-    const unchecked = isRunning ? [] : await applyOwnership(path, user, this.#log, runnerFolders)
+    const { path, user } = this.home
+    const unchecked = isRunning ? [] : await applyOwnership(path, user, this.#log, this.home)
     if (unchecked.length > 0) this.own(checkOwnersLater(unchecked, this.#clock, this.#log))
     const temporary = this.own(new TemporaryFiles(this.#clock, this.home.appTemp))
     if (!isRunning && releasesOfCommands(this.home).length === 0) await temporary.cleanUnused()
@@ -429,7 +429,7 @@ export class Deployer extends Resource {
     this.recoveredMs = recovery.atMs
     this.#recovered = recovery.step
     this.own(this.#hostFaults).watch()
-    this.own(this.persistDisk).open()
+    this.own(this.persistDisk).open(view)
   }
 
   /** What the deployer's components share. */

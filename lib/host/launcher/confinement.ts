@@ -19,6 +19,7 @@ import {
 } from '../sandbox/privileges/drop.ts'
 import { noLimits, type ConfinementSupport } from '../sandbox/privileges/limits.ts'
 import { isDiskMissing, readDiskRecord } from '../system/persist-disk.ts'
+import { isLiveReplaced, lacksMovedState } from '../system/state-folder.ts'
 import { newProcessTag } from '../system/process-tag.ts'
 import { isSystemError } from '../system/system-errors.ts'
 import type { ContainerOrder, LaunchConfig, SpawnOrder } from './types.ts'
@@ -55,10 +56,13 @@ export class Confinement {
   async confine(slot: string, order: SpawnOrder): Promise<Confine | string> {
     const support = this.#support
     if (support === null) throw new Error('confinement is not initialized')
+    // The launcher also starts and restarts processes without the daemon.
+    const state = join(this.#home, 'state')
+    if (isLiveReplaced(state, order.gen) || lacksMovedState(state, order.gen))
+      return missingDiskErrno
     const { container } = order
     if (container !== undefined) return this.#contain(slot, { ...order, container }, support)
     this.#containers.delete(slot)
-    // The launcher also starts and restarts processes without the daemon.
     const disk = readDiskRecord(this.#home)
     if (disk?.releases.includes(order.release) && (await isDiskMissing(this.#home, disk)))
       return missingDiskErrno

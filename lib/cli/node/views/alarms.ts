@@ -38,6 +38,8 @@ const descriptions: Partial<Readonly<Record<Code, string>>> = {
   APP_DOWN: 'the app is not running: see ota-node why',
   NO_SPACE: 'not enough disk space for a release: the upgrade resumes when space is available',
   DISK_MISSING: 'the disk of persist/ is missing: the app starts once it is mounted',
+  STATE_UNUSABLE:
+    'the node cannot use state/live, and starts no app: see the warning in ota-node status',
   NO_PERMISSION: 'access to a file or port was denied: see ota-node why',
   HELD: 'held by the operator: no new release is installed until unhold',
   PAUSED: 'the rollout is paused or braked: it continues when that expires or is lifted',

@@ -104,6 +104,7 @@ const warnings: typeof formatters = {
   'app-killed': ownText,
   'other-instance': ownText,
   'disk-missing': ownText,
+  'state-adopted': ownText,
   'files-not-persisted': ({ path }) =>
     `${path} was added or changed, and the next release will not see it unless its signers list it under "persist"`
 }

@@ -1,14 +1,13 @@
 import { fromText, toText, type Bytes } from '../../../core/base/bytes.ts'
 import * as json from '../../../core/records/json-format.ts'
-
-const GENERATION = /^\d{1,10}-\d{1,15}$/
+import { generationName } from '../../system/state-folder.ts'
 
 const metaFormat = json.struct(
   {
     schema: json.count,
     class: json.oneOf('none', 'snapshot', 'append-only', 'external'),
     /** The generation it was made from; null: it began empty. */
-    from: json.nullable(json.matching(GENERATION)),
+    from: json.nullable(json.matching(generationName)),
     /** The upgrade that made it. */
     op: json.count,
     /** All data is on disk. An unsealed generation is garbage. */
@@ -35,9 +34,4 @@ export function decodeMeta(bytes: Bytes, path: string): GenMeta {
   const hint = 'the app state is untouched; restore this file from a backup'
   const meta = json.parse(metaFormat, text, `"${path}"`, hint)
   return { ...meta, digest: meta.digest ?? null }
-}
-
-/** Whether `value` is the name of a generation, `<schema>-<n>`. */
-export function isGen(value: unknown): value is string {
-  return typeof value === 'string' && GENERATION.test(value)
 }

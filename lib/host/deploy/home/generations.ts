@@ -7,8 +7,12 @@ import { genNumber } from '../../../core/cutover/choose-pointer.ts'
 import type { Pointer } from '../../../core/records/current-pointer.ts'
 import { checkPathIsSafe, chownFolder } from '../../sandbox/privileges/safe-folders.ts'
 import type { AppUser } from '../../sandbox/privileges/app-user.ts'
-import { decodeMeta, encodeMeta, isGen, type GenMeta } from './generation-meta.ts'
+import { isGen, isLiveReplaced, linkTarget, movedMark } from '../../system/state-folder.ts'
+import { decodeMeta, encodeMeta, type GenMeta } from './generation-meta.ts'
 import { removeState, sealTree, type Owner } from './walk.ts'
+
+/** No name that an operator would give to a folder, as `live.tmp` is. */
+const newLink = '.live-link'
 
 /** The metadata needed to create a generation. */
 export type GenDraft = Pick<GenMeta, 'schema' | 'class' | 'from' | 'op'>
@@ -36,19 +40,25 @@ export class Generations {
     this.#runnerFolders = runnerFolders
   }
 
+  /** The folder of the data, which the operator may have moved and linked. */
   path(gen: string): string {
-    return join(this.folder, gen)
+    const path = join(this.folder, gen)
+    return (gen === '' ? null : linkTarget(path)) ?? path
   }
 
-  /** Throws `NO_PERMISSION` if another user could tamper with the path. */
+  metaPath(gen: string): string {
+    return join(this.folder, `${gen}.meta`)
+  }
+
+  /** Throws `NO_PERMISSION` if another user could tamper with the path. `adoptLive` checks a link. */
   async check(gen: string | null = null): Promise<void> {
-    const path = gen === null ? this.folder : this.path(gen)
+    const path = gen === null || this.#isMoved(gen) ? this.folder : this.path(gen)
     await checkPathIsSafe(dirname(this.folder), path, this.#user)
   }
 
   /** Null if the generation is missing or predates metadata files. */
   async metaOf(gen: string): Promise<GenMeta | null> {
-    const path = `${this.path(gen)}.meta`
+    const path = this.metaPath(gen)
     const bytes = await this.#disk.read(path)
     return bytes === null ? null : decodeMeta(bytes, path)
   }
@@ -137,12 +147,13 @@ export class Generations {
     if ((await this.#tryMeta(gen))?.rejected === true) await this.#change(gen, { rejected: false })
   }
 
-  /** The symlink `live`, for programs that insist on one path, and for recovery. */
+  /** The symlink `live`, for programs that insist on one path, and for recovery. The operator's stays. */
   async linkLive(gen: string): Promise<void> {
     const path = join(this.folder, 'live')
     const found = await this.#disk.stat(path)
     if (found?.type === 'link' && (await this.#disk.readLink(path)) === gen) return
-    await replaceLink(this.#disk, path, gen, `${path}.tmp`)
+    if (isLiveReplaced(this.folder, gen) || (found !== null && found.type !== 'link')) return
+    await replaceLink(this.#disk, path, gen, join(this.folder, newLink))
     await this.#disk.syncFolder(this.folder)
   }
 
@@ -162,7 +173,7 @@ export class Generations {
     for (const { gen, meta } of await this.#listWithMeta()) {
       if (!meta.sealed && !meta.rejected && !used.includes(gen)) await this.#remove(gen)
     }
-    await this.#disk.remove(join(this.folder, 'live.tmp'))
+    await this.#disk.remove(join(this.folder, newLink))
   }
 
   /** Removes the generations that `current` replaced, except those in `keep`. */
@@ -196,7 +207,11 @@ export class Generations {
   }
 
   async #exists(gen: string): Promise<boolean> {
-    return (await this.#disk.stat(this.path(gen)))?.type === 'folder'
+    return this.#isMoved(gen) || (await this.#disk.stat(this.path(gen)))?.type === 'folder'
+  }
+
+  #isMoved(gen: string): boolean {
+    return linkTarget(join(this.folder, gen)) !== null
   }
 
   async #listWithMeta(): Promise<readonly { readonly gen: string; readonly meta: GenMeta }[]> {
@@ -231,10 +246,11 @@ export class Generations {
 
   /** Removes the metadata last, since it marks the data as removable. Works on a full disk. */
   async #remove(gen: string): Promise<void> {
-    // A leftover app process could swap in a symlink, so follow none.
-    if (this.#user === null) await this.#disk.remove(this.path(gen))
-    else await removeState(this.path(gen))
-    await this.#disk.remove(`${this.path(gen)}.meta`)
+    // A leftover app process could swap in a symlink, so follow none. The operator's folder stays too.
+    const path = join(this.folder, gen)
+    await (this.#user === null ? this.#disk.remove(path) : removeState(path))
+    await this.#disk.remove(movedMark(this.folder, gen))
+    await this.#disk.remove(this.metaPath(gen))
     await this.#disk.syncFolder(this.folder)
   }
 
@@ -244,7 +260,7 @@ export class Generations {
   }
 
   async #write(gen: string, meta: GenMeta): Promise<void> {
-    await this.#disk.writeDurable(`${this.path(gen)}.meta`, encodeMeta(meta))
+    await this.#disk.writeDurable(this.metaPath(gen), encodeMeta(meta))
   }
 
   /** Never reuses a number: the file `last` covers removed generations. */

@@ -135,7 +135,7 @@ export class Home {
     const { path } = this
     return {
       tree: this.tree(release),
-      state: join(path, 'state', gen),
+      state: this.gens.path(gen),
       config: join(path, 'config'),
       tmp: this.appTemp,
       params: this.params(release),

@@ -8,7 +8,7 @@ import { inBackground, type Closable } from '../../../core/base/resource.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { nullIfMissing } from '../../system/disk.ts'
 import { errnoOf } from '../../system/system-errors.ts'
-import { isGen } from './generation-meta.ts'
+import { isGen } from '../../system/state-folder.ts'
 import { isInAny, isSameFile, walkState, type StateEntry, type Owner } from './walk.ts'
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
@@ -25,6 +25,13 @@ interface Tree {
   readonly rule: Rule
 }
 
+interface StateFolders {
+  /** Those in a generation whose files keep their owners. */
+  readonly runnerFolders?: readonly string[]
+  /** Where the operator has put a generation, once that place is known to be safe. */
+  readonly moved?: string | undefined
+}
+
 /** A start waits for no more entries of a folder, if all of them have the right owner. */
 const sampledEntries = 200
 const startMs = 15 * SECOND
@@ -38,7 +45,7 @@ export async function applyOwnership(
   home: string,
   user: Owner | null,
   log: Log,
-  runnerFolders: readonly string[] = []
+  { runnerFolders = [], moved }: StateFolders = {}
 ): Promise<readonly Tree[]> {
   if (process.getuid?.() !== 0) return []
   // The owner of this folder is the only record of a removed user, so it changes last.
@@ -53,6 +60,7 @@ export async function applyOwnership(
   const trees = (await fs.readdir(join(home, 'state'), { withFileTypes: true }))
     .filter((entry) => entry.isDirectory() && isGen(entry.name))
     .map(({ name }) => ({ top: join(home, 'state', name), rule: ownState }))
+  if (moved !== undefined) trees.push({ top: moved, rule: ownState })
   const persist = await nullIfMissing(fs.realpath(join(home, persistFolder)))
   const ownData: Rule = (stats, path) => (isInAny([copiesOnDisk], path) ? null : own(stats, path))
   if (persist !== null) trees.push({ top: persist, rule: ownData })

@@ -6,7 +6,7 @@ import { decodeParams, encodeParams } from '../../../core/records/ota-json/param
 import { readSignedParams, writeParams } from '../spec/params.ts'
 import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
 import type { Home } from '../home/home.ts'
-import { isGen } from '../home/generation-meta.ts'
+import { isGen } from '../../system/state-folder.ts'
 import { setAside } from './set-aside.ts'
 
 /** Null if reading fails for any reason but a newer format. */
@@ -51,7 +51,7 @@ export async function dropDamagedMetadata(disk: Disk, log: Log, home: Home): Pro
   for (const gen of (await disk.list(home.gens.folder)).filter(isGen)) {
     const error = await home.gens.metaOf(gen).catch((cause: unknown) => cause)
     if (!isOtaError(error, 'JOURNAL_DAMAGED')) continue
-    const path = `${home.gens.path(gen)}.meta`
+    const path = home.gens.metaPath(gen)
     await setAside(disk, home.path, path)
     log('file-repaired', { path, text: 'moved to damaged/; the app data is kept' })
   }

@@ -2,7 +2,7 @@ import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { persistFolder } from '../../../core/artifact/symlink-rules.ts'
 import { fromText } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { attempt, isOtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { inBackground } from '../../../core/base/resource.ts'
@@ -10,6 +10,7 @@ import { SECOND } from '../../../core/base/units.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { CutoverState, SlotName } from '../../../core/cutover/state.ts'
+import type { LauncherView } from '../../launcher/types.ts'
 import { unlessGone } from '../../system/files.ts'
 import {
   diskRecordPath,
@@ -18,8 +19,10 @@ import {
   readDiskRecord,
   type DiskRecord
 } from '../../system/persist-disk.ts'
-import { isSystemError } from '../../system/system-errors.ts'
+import { isLiveReplaced } from '../../system/state-folder.ts'
+import { isSystemError, onDisk } from '../../system/system-errors.ts'
 import type { FailureStore } from '../diagnostics/failure-store.ts'
+import { adoptLive } from '../home/adopt-live.ts'
 import { copiesOnDisk } from '../home/ownership.ts'
 import type { HomeContext } from '../spec/installation.ts'
 
@@ -36,13 +39,19 @@ const sampleAgeMs = 60 * SECOND
 /** Of files in a sample, of folders that are read for it, and of entries that are read in each. */
 const sampleMax = 16
 
-/** Records the disk of `persist/`, and keeps the app from starting while that disk is missing. */
+/**
+ * Records the disk of `persist/`, and keeps the app from starting without its data: while that disk is
+ * missing, or `state/live` cannot be used.
+ */
 export class PersistDiskMonitor {
   readonly #deps: PersistDiskDeps
   readonly #queue = new SerialQueue()
   readonly #deferred = new Map<SlotName, () => Promise<void>>()
   /** The releases that are affected, while the disk is missing. */
   #affected: readonly string[] | null = null
+  #stateFault: string | null = null
+  /** Whether a process of the app may have the state folder open. */
+  #hasRun = false
   #sampledMs = -Infinity
   #cancelTimer = noop
   #isOpen = false
@@ -53,29 +62,39 @@ export class PersistDiskMonitor {
 
   /** Set while the installed release lacks its data. */
   get fault(): string | null {
-    const release = this.#affected && this.#deps.state().pointer?.release
-    return release && this.#affected?.includes(release) ? this.#text() : null
+    return this.#stateFault ?? this.#diskFault(this.#deps.state().pointer?.release ?? '')
   }
 
-  open(): void {
+  /** The folder that `fault` is about. */
+  get faultyPart(): 'state' | 'persist' | null {
+    if (this.fault === null) return null
+    return this.#stateFault === null ? 'persist' : 'state'
+  }
+
+  open({ slots }: LauncherView): void {
     this.#isOpen = true
+    this.#hasRun = Object.values(slots).some((slot) =>
+      ['up', 'ending'].includes(slot?.status ?? '')
+    )
     this.#check().catch(inBackground)
   }
 
   /** The fault that keeps the release from running, as of now. */
   async faultOf(release: string): Promise<string | null> {
     await this.#check(release)
-    return this.#affected?.includes(release) ? this.#text() : null
+    return this.#stateFault ?? this.#diskFault(release)
   }
 
   /** Returns true if `start` is run later. The installed release only waits, so nothing is rolled back. */
   async defers(command: Command, start: () => Promise<void>): Promise<boolean> {
     if (command.tag === 'start' || command.tag === 'end') this.#deferred.delete(command.slot)
-    if (command.tag !== 'start' || command.release !== this.#deps.state().pointer?.release)
-      return false
-    if ((await this.faultOf(command.release)) === null) return false
-    this.#deps.failures.record({ release: command.release, source: 'app', message: this.#text() })
-    this.#deferred.set(command.slot, start)
+    if (command.tag !== 'start') return false
+    const { release, slot } = command
+    const message = await this.faultOf(release)
+    this.#hasRun ||= message === null
+    if (message === null || release !== this.#deps.state().pointer?.release) return false
+    this.#deps.failures.record({ release, source: 'app', message })
+    this.#deferred.set(slot, start)
     return true
   }
 
@@ -87,6 +106,10 @@ export class PersistDiskMonitor {
     await last
   }
 
+  #diskFault(release: string): string | null {
+    return this.#affected?.includes(release) ? this.#text() : null
+  }
+
   #text(): string {
     const { path } = this.#deps.home
     return `the disk of ${join(path, persistFolder)} is missing, and the app starts once it is mounted or its data is restored; to accept the loss of that data, delete ${diskRecordPath(path)}`
@@ -96,22 +119,54 @@ export class PersistDiskMonitor {
     if (!this.#isOpen) return
     await this.#queue.run(async () => {
       const { clock, home } = this.#deps
+      await this.#checkState()
       await this.#update(incoming).catch((error: unknown) => {
         // The record stays as it is on a disk that is full or fails.
         if (!isSystemError(error) && !isOtaError(error)) throw error
       })
       this.#cancelTimer()
-      const delayMs = readDiskRecord(home.path) === null ? pollMs.otherwise : pollMs.withRecord
+      const isWatched = this.#stateFault !== null || readDiskRecord(home.path) !== null
+      const delayMs = isWatched ? pollMs.withRecord : pollMs.otherwise
       if (this.#isOpen)
         this.#cancelTimer = clock.after(delayMs, () => void this.#check().catch(inBackground))
     })
+  }
+
+  async #checkState(): Promise<void> {
+    const { home, log, state } = this.#deps
+    const { pointer, op } = state()
+    const gen = pointer?.gen ?? op?.gen ?? null
+    if (gen === null) return
+    const isMigrated = (op?.gen ?? gen) !== gen
+    const obstacle = isMigrated
+      ? 'an upgrade has already migrated the earlier data; restore it again once that has ended'
+      : this.#hasRun
+        ? 'the app was running; to use the new data, restart the node'
+        : null
+    const live = join(home.gens.folder, 'live')
+    const found = await attempt(() =>
+      onDisk('use', live, () => adoptLive(this.#deps, gen, obstacle))
+    )
+    // A full or read-only disk is no reason to hold back an app that has its data.
+    const isFatal = isOtaError(found) && isLiveReplaced(home.gens.folder, gen)
+    const fault = isOtaError(found)
+      ? isFatal
+        ? `the app does not start: ${found.message}`
+        : null
+      : found
+    if (fault === null && this.#stateFault !== null) this.#onRepaired()
+    if (fault !== null && fault !== this.#stateFault) log('disk-missing', { text: fault })
+    this.#stateFault = fault
   }
 
   async #update(incoming: string | undefined): Promise<void> {
     const { clock, disk, home, log } = this.#deps
     const [record, mount] = [readDiskRecord(home.path), await persistMount(home.path)]
     const isMissing = record !== null && (await isDiskMissing(home.path, record))
-    if (!isMissing && this.#affected !== null) this.#onRepaired()
+    if (!isMissing && this.#affected !== null) {
+      this.#onRepaired()
+      this.#affected = null
+    }
     const isFresh = mount === record?.mount && clock.steadyMs() - this.#sampledMs < sampleAgeMs
     const hasFiles = Object.values(record?.sample ?? {}).some((size) => size > 0)
     if ((mount ?? record) === null || (isFresh && hasFiles && incoming === undefined)) return
@@ -151,7 +206,6 @@ export class PersistDiskMonitor {
   #onRepaired(): void {
     const { enqueue, emit, failures, state } = this.#deps
     if (this.fault !== null) failures.clear(state().pointer?.release ?? '')
-    this.#affected = null
     enqueue(async () => {
       const starts = [...this.#deferred.values()]
       for (const start of starts) await start()

@@ -100,7 +100,7 @@ test('a disk that is removed under the app is a fault of the host, and stops eve
 
   const launcher = new Confinement({ home: node.home }, noop)
   await launcher.init()
-  const order = { release: first, argv: ['true'], env: {} } as unknown as SpawnOrder
+  const order = { release: first, gen: '1-1', argv: ['true'], env: {} } as unknown as SpawnOrder
   t.is(await launcher.confine('a', order), 'ENODEV', 'the launcher refuses without a daemon')
   node.plug()
   await daemon.until((state) => state.quarantine[0]?.active === false)
