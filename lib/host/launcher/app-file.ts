@@ -25,6 +25,7 @@ const orderNames: Names<SpawnOrder> = {
   cwd: 'cwd',
   container: 'container',
   ports: 'ports',
+  ownAddresses: 'ownAddresses',
   containerPorts: 'containerPorts',
   signal: 'signal',
   stopTarget: 'stopTarget',

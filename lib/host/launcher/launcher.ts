@@ -28,6 +28,7 @@ import { DaemonSupervisor } from './daemon-supervisor.ts'
 import type { RequestWait } from './drain-timeouts.ts'
 import { Frontend } from './frontend.ts'
 import { describeKill, recordKill, type KillListener } from './kill-log.ts'
+import { LingeringPorts } from './lingering-ports.ts'
 import { Incarnation } from './incarnation.ts'
 import {
   backlogOf,
@@ -72,6 +73,7 @@ export class Launcher {
   readonly #slots: Readonly<Record<'a' | 'b', AppSlot>>
   readonly #front: Frontend
   readonly #confinement: Confinement
+  readonly #lingering = new LingeringPorts()
   readonly #processes: ProcessSet
   readonly #routes = new RouteMemory()
   #inc: Incarnation | null = null
@@ -249,6 +251,8 @@ export class Launcher {
         this.#output?.write(bytes, release)
         this.#onOutput(name, bytes)
       },
+      mustWait: async ({ ownAddresses = [] }) =>
+        await this.#lingering.mustWait(ownAddresses, (text) => this.#log('port-lingers', { text })),
       confine: async (order) => {
         await this.#front.addresses.prepare(name)
         return await this.#confinement.confine(name, order)
@@ -437,8 +441,9 @@ export class Launcher {
 
   #endSlot(name: 'a' | 'b', how: ShutdownOptions, isUnused: boolean): void {
     const slot = this.#slots[name]
-    const release = slot.view()?.release
+    const { release, pid = null } = slot.view() ?? {}
     if (release !== undefined) this.#saved.ended(release)
+    if (pid !== null) this.#lingering.observe(pid)
     this.#saveApp(name === 'a' ? 'b' : 'a')
     this.#front.setSplit(null)
     this.#processes.onEnd(name)

@@ -1,5 +1,5 @@
 /** Allocates the app's private ports and exposes them as variables. */
-import { createServer } from 'node:net'
+import { createServer, type ListenOptions } from 'node:net'
 import { namedPortVariable } from '../../core/records/ota-json/commands.ts'
 
 /** `chosen` are ports that are free but already promised. */
@@ -15,16 +15,17 @@ export async function freePort(chosen: readonly number[] = []): Promise<number> 
   })
 }
 
+export async function isTaken(address: ListenOptions): Promise<boolean> {
+  return await new Promise((resolve) => {
+    const server = createServer()
+    server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code === 'EADDRINUSE'))
+    server.listen(address, () => server.close(() => resolve(false)))
+  })
+}
+
 /** Whether any of these loopback ports is in use. */
 export async function someTaken(ports: readonly number[]): Promise<boolean> {
-  for (const port of ports) {
-    const taken = await new Promise<boolean>((resolve) => {
-      const server = createServer()
-      server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code === 'EADDRINUSE'))
-      server.listen({ host: '127.0.0.1', port }, () => server.close(() => resolve(false)))
-    })
-    if (taken) return true
-  }
+  for (const port of ports) if (await isTaken({ host: '127.0.0.1', port })) return true
   return false
 }
 

@@ -88,6 +88,7 @@ export function parseSpawnOrder(run: unknown): SpawnOrder {
     cwd: requireString(fields, 'cwd'),
     ...('container' in fields && { container: parseContainer(fields['container']) }),
     ports: parseStrings(fields['ports']),
+    ...('ownAddresses' in fields && { ownAddresses: parseStrings(fields['ownAddresses']) }),
     ...('containerPorts' in fields && { containerPorts: parsePorts(fields['containerPorts']) }),
     signal: stopSignals.find((name) => name === fields['signal']) ?? 'SIGTERM',
     ...(stopTarget && { stopTarget }),

@@ -56,6 +56,8 @@ export interface SlotOptions {
   readonly emit: (emit: LauncherEventDraft) => void
   readonly incarnation: { readonly raise: () => number; readonly last: () => number }
   readonly socket: (name: string) => number | undefined
+  /** Whether the start must be put off, because a port of the app is not free yet. */
+  readonly mustWait?: (order: SpawnOrder) => Promise<boolean>
   /** Returns a function that confines a command, or an errno if the program is missing. */
   readonly confine: (order: SpawnOrder) => Promise<Confine | string>
   /** Drains the proxies; resolves with the number of requests cut off. */
@@ -77,6 +79,7 @@ export interface SlotOptions {
 
 /** Part of `allMs` reserved for the app to close its files. */
 const closeMs = 10_000
+const portPollMs = 250
 
 /** Runs one app process in its own process group, and optionally restarts it. */
 export class AppSlot {
@@ -318,6 +321,7 @@ export class AppSlot {
     const output = (bytes: Uint8Array): void => this.#options.output(bytes, order.release)
     this.#markWaiting()
     await this.#cleanup
+    if (await this.#mustWait(order)) return
     const confine = await this.#options.confine(order)
     const network = await openAppNetwork(order, output)
     const pipes = await openOutputPipes()
@@ -379,6 +383,13 @@ export class AppSlot {
     })
     emit({ slot: name, what: 'started', pid, ...network.address })
     if (this.#live) this.#channel?.send(`OTA=takeover:${this.#inc}`)
+  }
+
+  async #mustWait(order: SpawnOrder): Promise<boolean> {
+    if ((await this.#options.mustWait?.(order)) !== true) return false
+    if (this.#order === order && this.#status === 'waiting')
+      this.#timer = setTimeout(() => void this.#respawn(), portPollMs)
+    return true
   }
 
   #listenTo(stream: Socket, order: SpawnOrder): AppChannel {

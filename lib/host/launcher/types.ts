@@ -93,6 +93,8 @@ export interface SpawnOrder {
   readonly container?: ContainerOrder
   /** Names of the ports to choose; the first one is `${PORT}`. */
   readonly ports: readonly string[]
+  /** The addresses that the process binds itself, as `host:port`. */
+  readonly ownAddresses?: readonly string[]
   /** Fixed numbers for all of `ports`. The process then gets a network namespace of its own. */
   readonly containerPorts?: Readonly<Record<string, number>>
   readonly signal: (typeof stopSignals)[number]

@@ -87,6 +87,8 @@ const ownText = ({ text }: Facts): string => `${text}`
 const warnings: typeof formatters = {
   'client-address-hidden': ownText,
   'private-port-exposed': ownText,
+  'port-lingers': ownText,
+  'probe-limited': ownText,
   'every-proxy-trusted': ownText,
   'assets-not-served': ownText,
   'trust-expiry': ownText,

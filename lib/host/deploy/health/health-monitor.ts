@@ -1,6 +1,7 @@
 import type { Clock } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { probeFailure, type ProbeTarget, probeTimeoutMs } from './health-probe.ts'
+import { ProbeLimit } from './probe-limit.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 
 export type HealthChange = 'healthy' | 'unhealthy' | 'start-timeout'
@@ -31,6 +32,10 @@ interface HealthSettings extends Pick<
 
 interface MonitoredTarget extends ProbeTarget {
   readonly readiness?: () => Readiness
+  /** Earlier probes may have used up a rate limit that outlives a process. */
+  readonly mayStartLimited?: boolean
+  /** Called when the app first answers a probe with 429. */
+  readonly onLimited?: () => void
   /** Whether a probe has reached another instance of the program. Its failure then does not count. */
   readonly isOtherInstance?: (
     probe: HealthSettings['probes'][number],
@@ -52,6 +57,7 @@ export class HealthMonitor {
   #state: 'starting' | 'late' | 'healthy' | 'bad' = 'starting'
   #badSinceMs: number | null = null
   readonly #readiness: () => Readiness
+  readonly #limit: ProbeLimit
   #cancel: () => void = () => undefined
   #polling = false
   #passes = 0
@@ -69,6 +75,7 @@ export class HealthMonitor {
     this.#spec = spec
     this.#target = target
     this.#readiness = target.readiness ?? (() => alwaysReady)
+    this.#limit = new ProbeLimit(target.mayStartLimited)
     this.#onChange = change
   }
 
@@ -103,7 +110,7 @@ export class HealthMonitor {
   }
 
   async #poll(): Promise<void> {
-    const { probes, intervalMs } = this.#spec
+    const { probes } = this.#spec
     const timeoutMs = probeTimeoutMs(this.#spec)
     this.#polling = true
     const { isReady, isOpen } = this.#readiness()
@@ -111,19 +118,20 @@ export class HealthMonitor {
     const failures = await Promise.all(
       activeProbes.map(async (probe) => {
         if (!isReady) return notReady
-        const failure = await probeFailure(this.#clock, probe, this.#target, timeoutMs)
-        if (this.#stopped) return failure
-        return this.#target.isOtherInstance?.(probe, failure === null) === true ? null : failure
+        const result = await probeFailure(this.#clock, probe, this.#target, timeoutMs)
+        if (this.#stopped) return result
+        return this.#target.isOtherInstance?.(probe, result === null) === true ? null : result
       })
     )
-    const isFirstPass = this.#isStarting && !failures.some(Boolean)
-    if (isFirstPass && (await this.#target.isOwn?.()) === false) failures.push(notOwn)
+    const wasLimited = this.#limit.isLimited
+    let failure = this.#limit.judge(failures, this.#clock.steadyMs())
+    if (this.#limit.isLimited && !wasLimited) this.#target.onLimited?.()
+    const isFirstPass = this.#isStarting && failure === null
+    if (isFirstPass && (await this.#target.isOwn?.()) === false) failure = notOwn
     this.#polling = false
     if (this.#stopped) return
     const readiness = this.#readiness()
-    this.#failure = readiness.isReady
-      ? (failures.find((failure) => failure !== null) ?? null)
-      : notReady
+    this.#failure = readiness.isReady ? failure : notReady
     const passed = !readiness.isBad && this.#failure === null
     this.#passingSinceMs = passed ? (this.#passingSinceMs ?? this.#clock.steadyMs()) : null
     this.#passes = passed ? this.#passes + 1 : 0
@@ -131,10 +139,13 @@ export class HealthMonitor {
       this.#update(passed)
     // The listener may have stopped this monitor.
     if (this.#isStopped()) return
-    this.#cancel = this.#clock.after(
-      this.#isStarting ? Math.min(this.#spec.startPollMs ?? startPollMs, intervalMs) : intervalMs,
-      () => this.start()
-    )
+    this.#cancel = this.#clock.after(this.#delayMs(passed), () => this.start())
+  }
+
+  #delayMs(hasPassed: boolean): number {
+    const { intervalMs, startPollMs: usualMs = startPollMs } = this.#spec
+    if (!this.#isStarting) return hasPassed ? this.#limit.intervalMs(intervalMs) : intervalMs
+    return Math.min(this.#limit.startDelayMs(usualMs, this.#clock.steadyMs()), intervalMs)
   }
 
   get #isStarting(): boolean {

@@ -142,9 +142,16 @@ function responseFailure(response: string, probe: HttpProbe): string | null {
   return `HTTP ${status}, expected ${expected}${hint}${text === '' ? '' : `: ${text}`}`
 }
 
+/** The unexpected status with which an HTTP probe was answered; null for any other failure. */
+export function failedStatus(failure: string | null): number | null {
+  const status = /^GET \S+: HTTP (\d{3}),/.exec(failure ?? '')?.[1]
+  return status === undefined ? null : Number(status)
+}
+
 /** Whether a probe's failure is a redirect or a client error. An app that is still starting gives neither. */
 export function isRejection(failure: string | null): boolean {
-  return /^GET \S+: HTTP (?!408|425|429)[34]\d\d,/.test(failure ?? '')
+  const status = failedStatus(failure) ?? 0
+  return status >= 300 && status < 500 && ![408, 425, 429].includes(status)
 }
 
 /** Frameworks in production mode refuse unknown hosts and redirect plain HTTP. */

@@ -30,6 +30,7 @@ import {
   probeTimeoutMs,
   type ProbeTarget
 } from '../health/health-probe.ts'
+import { ProbeLimit } from '../health/probe-limit.ts'
 import { interpretHookExit } from '../state/hook-verdict.ts'
 import type { Limits } from '../spec/runspec-format.ts'
 import type { AppIsolation } from './app-isolation.ts'
@@ -62,6 +63,7 @@ class AppObserver {
   readonly #send: (message: ObserverMessage) => void
   readonly #clock = realClock()
   readonly #meter: ResourceMeter
+  readonly #limit = new ProbeLimit()
   #ports: Readonly<Record<string, number>> = {}
   /** Bound addresses, with port 0 resolved. */
   readonly #bound = new Map<string, string>()
@@ -246,7 +248,8 @@ class AppObserver {
       }
       if (wait?.isHopeless(failedConnections() - this.#refusedProbes, this.#clock.steadyMs()))
         return failed('start-timeout', 'the app was waiting for a connection')
-      await this.#pause(pollMs)
+      const delayMs = this.#limit.startDelayMs(pollMs, this.#clock.steadyMs())
+      await this.#pause(Math.min(delayMs, Math.max(pollMs, intervalMs)))
     }
     this.#readyMs = Math.round(this.#clock.steadyMs() - startedMs)
     this.#send({ tag: 'ready' })
@@ -320,7 +323,7 @@ class AppObserver {
     this.#refusedProbes += probes.some((probe) => 'run' in probe)
       ? failedConnections() - refusedBefore
       : failures.filter((failure) => failure?.endsWith(': connect ECONNREFUSED') === true).length
-    this.#probe = failures.find((failure) => failure !== null) ?? null
+    this.#probe = this.#limit.judge(failures, this.#clock.steadyMs())
     return this.#probe === null
   }
 

@@ -34,6 +34,8 @@ export interface AppProcess extends Activatable {
   waits: boolean
   /** Its probes have passed at least once, so it may hold data to save. */
   wasHealthy?: boolean
+  /** Its release has passed a trial, or an earlier daemon has probed it. */
+  wasProbed?: boolean
   /** In steady time. Unknown for a process that an earlier daemon started. */
   startedMs?: number
   /** It replaces a process of its release whose exit was planned. */

@@ -15,7 +15,9 @@ export function launchOrder({ spec, gen, paths }: Installation, mode: 'live' | '
   const { level, watchdogMs, limits, hold, passes, listen, trustedProxies } = spec
   const sockets = passes ? listen.map(({ name, spares }) => ({ name, spares })) : []
   const pass = { level, mode, sockets, watchdogMs }
-  return { ...spawnOrder(spec, gen, paths), hold, pass, limits, trustedProxies }
+  const own = spec.proxy || passes ? [] : listen.map(({ address }) => address)
+  const order = { ...spawnOrder(spec, gen, paths), hold, pass, limits, trustedProxies }
+  return own.length === 0 ? order : { ...order, ownAddresses: own }
 }
 
 /** Lets the runner rewrite the order of the main process, and adds those of the further ones. */

@@ -88,6 +88,8 @@ export class ProcessExecutor {
   readonly #traffic: TrafficWatch
   readonly #running: Record<SlotName, AppProcess | null> = { a: null, b: null }
   readonly #unmetLimits: Record<SlotName, readonly PartFault[]> = { a: [], b: [] }
+  /** The app has answered a probe with 429, and its next version may share that limit. */
+  #isProbeLimited = false
   readonly listeners: Listeners
   readonly pause: TrafficPause
   readonly otherInstances: OtherInstances
@@ -165,7 +167,9 @@ export class ProcessExecutor {
   /** Tracks a process started by an earlier daemon. */
   #track(name: SlotName, slot: SlotView, spec: RunSpec): void {
     const report = slot.word ?? emptyAppReport
-    this.#running[name] = createAppProcess(spec, slot.gen, { word: report, waits: !slot.live })
+    const running = createAppProcess(spec, slot.gen, { word: report, waits: !slot.live })
+    running.wasProbed = true
+    this.#running[name] = running
     if (slot.status === 'up') this.#probe(name, slot)
     if (slot.pid !== null) this.#monitorMemory(name, slot.pid)
   }
@@ -380,6 +384,7 @@ export class ProcessExecutor {
       const before = this.#running[slot]
       const running = createAppProcess(spec, gen, { waits: mode === 'wait' })
       running.followsPlannedExit = before?.spec.release === release && before.followsPlannedExit
+      running.wasProbed = restart
       this.#running[slot] = running
       const run = await this.#spawnOrder(spec, command)
       await this.listeners.open(spec)
@@ -478,7 +483,9 @@ export class ProcessExecutor {
       isOwn: async () => await this.listeners.isOwn(slot),
       startedMs: clock.steadyMs(),
       run: async (argv: Argv, timeMs: number) => await exec(argv, { timeMs }),
-      readiness: () => readinessOf(running)
+      readiness: () => readinessOf(running),
+      mayStartLimited: this.#isProbeLimited || running.wasProbed || running.wasHealthy === true,
+      onLimited: () => this.#onProbeLimited()
     }
     running.prober = new HealthMonitor(clock, probedSpec(running), target, (tag) => {
       this.#failures.onProbe(slot, tag, running, {
@@ -508,6 +515,13 @@ export class ProcessExecutor {
     const query = async () => await exec(responsibility, responsibilityBounds)
     const last = running.responsibilityProbe?.value
     running.responsibilityProbe = new ResponsibilityProbe(clock, query, last)
+  }
+
+  #onProbeLimited(): void {
+    this.#isProbeLimited = true
+    const text =
+      'the app answers its health probe with 429, so it is probed only once a minute; exempt that path from the rate limit'
+    this.#deps.log('probe-limited', { text })
   }
 
   /** Blames the release unless the host lacks something or the operator overrode the command. */

@@ -3,6 +3,7 @@ import { backoffMs } from '../../../core/base/backoff.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { defaultBackoff, isCleanExit } from '../../../core/cutover/restart-backoff.ts'
 import type { ProcessExit, ProcessView, StopCause } from '../types.ts'
+import type { LingeringPorts } from '../lingering-ports.ts'
 import { recheckMs } from '../port-owner.ts'
 import { logNote, runProcess, type ProcessHost, type RunOptions } from './process-run.ts'
 
@@ -18,6 +19,8 @@ export interface InstanceOptions extends Omit<RunOptions, 'stop' | 'onStarted' |
   readonly findOtherCopy: () => string | null
   /** Resolves once the old workers that run beside it have ended. */
   readonly alone: Promise<unknown>
+  /** Shared by the versions of this instance. */
+  readonly ports: LingeringPorts
   readonly wasFailing: boolean
   /** Set for a scheduled run, which is not restarted. */
   readonly dueMs: number | null
@@ -70,6 +73,7 @@ export class ProcessInstance {
   /** With a cause, a scheduled run has failed, whatever its exit code. */
   stop(cause?: StopCause): void {
     if (!this.isStopped) this.#cause = cause
+    if (!this.isStopped && this.#running !== null) this.options.ports.observe(this.#running.pid)
     this.#stop.abort()
     this.#endWait()
   }
@@ -123,15 +127,16 @@ export class ProcessInstance {
     this.#hasEnded = true
   }
 
-  /** Waits while another copy of the app runs. False once this instance is stopped. */
+  /** Waits while another copy of the app runs, or a port lingers. False once this instance is stopped. */
   async #mayStart(host: ProcessHost): Promise<boolean> {
     const { signal } = this.#stop
+    const note = (text: string): void => logNote(host, this.options, text)
     for (let isFirst = true; !signal.aborted; isFirst = false) {
       const address = this.options.findOtherCopy()
-      this.#isHeld = address !== null
-      if (address === null) return true
+      this.#isHeld = address !== null || (await this.options.ports.mustWait([], note))
+      if (!this.#isHeld) return !this.isStopped
       const text = `not started while another copy of the app may answer at ${address}; stop that copy`
-      if (isFirst) logNote(host, this.options, text)
+      if (isFirst && address !== null) note(text)
       await sleep(recheckMs, undefined, { signal }).catch(noop)
     }
     return false

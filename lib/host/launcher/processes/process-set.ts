@@ -8,6 +8,7 @@ import type {
 } from '../types.ts'
 import { newOutputCounters, type OutputCounters } from '../measure/error-output.ts'
 import { OtherCopy, type OtherCopyDeps } from '../port-owner.ts'
+import { LingeringPorts } from '../lingering-ports.ts'
 import { ProcessInstance } from './process-instance.ts'
 import { logNote, type ProcessHost } from './process-run.ts'
 
@@ -37,6 +38,7 @@ export class ProcessSet {
   readonly #host: ProcessHost & OtherCopyDeps
   readonly #versions = new Map<SlotName, Version>()
   /** Oldest first. Of those that have ended, only the last run of each schedule is kept. */
+  readonly #ports = new Map<string, LingeringPorts>()
   readonly #instances = new Map<ProcessInstance, Version>()
   #routed: SlotName | null = null
   #active: Version | null = null
@@ -202,6 +204,8 @@ export class ProcessSet {
       ({ isStopped, options }) =>
         isStopped && options.dueMs === null && !others.has(options.order.name)
     )
+    const ports = this.#ports.get(`${order.name}.${number}`) ?? new LingeringPorts()
+    this.#ports.set(`${order.name}.${number}`, ports)
     const instance = new ProcessInstance(this.#host, {
       id: ++this.#lastId,
       order,
@@ -211,6 +215,7 @@ export class ProcessSet {
       after: predecessors.map(({ ended }) => ended),
       findOtherCopy: () => (order.probed ? version.otherCopy.find(order.probed) : null),
       alone: Promise.all(replaced.map(({ ended }) => ended)),
+      ports,
       wasFailing: this.#failing.includes(order.name),
       dueMs
     })
