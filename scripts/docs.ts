@@ -1,5 +1,5 @@
 /** Generates the reference pages from the definitions in the source. Run it with `npm run docs`. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, relative } from 'node:path'
 import { EXIT } from '../lib/core/base/error-codes.ts'
 import * as limits from '../lib/core/base/limits.ts'
@@ -281,19 +281,9 @@ function otaJson(path: string): Row {
 }
 
 function blame(path: string): Row {
-  const source = [
-    'process',
-    'machine',
-    'analysis',
-    'standstill',
-    'turn',
-    'cut-off',
-    'reading',
-    'attempt',
-    'release-command',
-    'other'
-  ]
-    .map((part) => readFileSync(`${path}/${part}-rows.ts`, 'utf8'))
+  const source = globSync([`${path}/*-rows.ts`, 'lib/core/rollout/analysis/checks/**/*.ts'])
+    .map((file) => readFileSync(file, 'utf8'))
+    .filter((text) => text.includes('explanation:'))
     .join('\n')
   const comments = commentsIn(source.replaceAll('interface ', 'const ').replaceAll('readonly ', ''))
   return blamePage((name) => described(name, comments.get(name)))

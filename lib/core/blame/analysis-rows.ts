@@ -20,13 +20,13 @@ export const measuredSignals = [
 export const guessedSignals = ['idle', 'failure-words', 'resources'] as const
 
 /** `new-paths` are server errors on paths that have never worked: a broken new page, or a crawler.
- * `cut-off`: the node has lost its peers, for which `cut-off-rows.ts` decides about a test. */
+ * `cut-off`: the node has lost its peers, for which its check has rows of its own. */
 export type BlameSignal =
   | (typeof measuredSignals | typeof guessedSignals)[number]
   | 'new-paths'
   | 'cut-off'
 
-/** `analysisFacts` in `rollout/analysis/finding.ts` computes them. */
+/** `analysisFacts` in `rollout/analysis/blame.ts` computes them. */
 export interface AnalysisFacts {
   /** The check that has found something. */
   readonly signal: BlameSignal

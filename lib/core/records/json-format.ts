@@ -133,6 +133,30 @@ export function object<T extends object>(
   }
 }
 
+/** One object whose fields are divided among several formats. The caller must cover all of `T`. */
+export function merged<T extends object>(
+  parts: readonly (Pick<Format<unknown>, 'schema'> & Pick<Format<T>, 'toJson'>)[]
+): Format<T> {
+  return {
+    schema: v.intersect(parts.map(({ schema }) => schema)) as Format<T>['schema'],
+    toJson: (value): unknown => Object.assign({}, ...parts.map(({ toJson }) => toJson(value)))
+  }
+}
+
+/** Like `record`, for a `Map`. */
+export function map<T>(value: Format<T>): Format<ReadonlyMap<string, T>> {
+  return converted(
+    record(value),
+    (stored): ReadonlyMap<string, T> => new Map(Object.entries(stored)),
+    (entries) => Object.fromEntries(entries)
+  )
+}
+
+/** A field that is null if it was not written. */
+export function orNull<T>(format: Format<T>): Format<T | null> {
+  return withDefault(nullable(format), null)
+}
+
 /** A union of objects, with one format for each value of the property `key`. */
 export function variant<T extends Record<K, string>, K extends keyof T>(
   key: K,

@@ -3,16 +3,16 @@ import { MINUTE, SECOND } from '../base/units.ts'
 import { hasPassed, type Analysis } from '../rollout/analysis/analysis.ts'
 import { samplesOf, surveyOf, type History } from '../rollout/analysis/baseline.ts'
 import { beginAnalysis, type Canary } from '../rollout/analysis/driver.ts'
-import { beginOutputChecks } from '../rollout/analysis/error-output.ts'
-import { blameSignalOf, type AnalysisContext } from '../rollout/analysis/finding.ts'
+import { beginOutputChecks } from '../rollout/analysis/checks/processes/error-output.ts'
+import { blameSignalOf, type AnalysisContext } from '../rollout/analysis/blame.ts'
 import {
   beginActivityCheck,
   isIdlenessUndecided,
   slowStartMs
-} from '../rollout/analysis/idle-workers.ts'
-import { isMeasurable } from '../rollout/analysis/measuring.ts'
+} from '../rollout/analysis/checks/processes/idle-workers.ts'
+import { isMeasurable } from '../rollout/analysis/checks/requests/measuring.ts'
 import { userOutcomes } from '../rollout/analysis/routes.ts'
-import { minBadRequests } from '../rollout/analysis/signal.ts'
+import { minBadRequests } from '../rollout/analysis/checks/requests/signal.ts'
 import type { Sample } from '../rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../rollout/plan/analysis-settings.ts'
 
@@ -87,9 +87,11 @@ export function beginTrialAnalysis(
   return beginAnalysis(null, baseline, settings, {
     isFirstStage: false,
     isFirstNode: false,
-    verifies,
-    outputs: beginOutputChecks(samplesOf(usage, installed), true),
-    activity: beginActivityCheck(samplesOf(activities, installed), settings)
+    inputs: { verifies },
+    states: {
+      outputs: beginOutputChecks(samplesOf(usage, installed), true),
+      activity: beginActivityCheck(samplesOf(activities, installed), settings)
+    }
   })
 }
 

@@ -37,7 +37,6 @@ import type { StatusView, WhyView } from '../node/views/views.ts'
 import { checksOf } from '../../core/rollout/analysis/coverage.ts'
 import { isStartingLate } from './app-state.ts'
 import { localProcesses } from './local-processes.ts'
-import { verifySignal } from '../../core/rollout/analysis/verification.ts'
 import { readLastRegressions } from '../node/analysis/last-regression.ts'
 import { hasOnlyOneRelease } from '../../core/cutover/only-release.ts'
 import { returnedText } from '../../core/cutover/edges/failed-rollback.ts'
@@ -272,7 +271,7 @@ function activeState(status: StatusView): ReportedState | null {
       : { state: 'rolling-back', reason: statusReason(undo.why, text) }
   }
   if (state === 'back') return { state: 'rolling-back', reason: null }
-  const failsTest = analysis?.signal === verifySignal && analysis.state === 'regressed'
+  const failsTest = analysis?.verify === 'failed' && analysis.state === 'regressed'
   if (state === 'trial') return failsTest ? null : { state: 'trial', reason: null }
   return upgradeStates.has(state) && !isStartingLate(status)
     ? { state: 'upgrading', reason: null }
@@ -304,7 +303,7 @@ function faultState(
   const isRegression = entry.reason === 'regression' && analysis?.release === entry.release
   const finding = isRegression && analysis.finding ? `: ${analysis.finding}` : ''
   // A failed test is no measurement, and its finding says how much is known.
-  const isTested = analysis?.release === entry.release && analysis.signal === verifySignal
+  const isTested = analysis?.release === entry.release && analysis.verify === 'failed'
   const text =
     isTested && isRegression
       ? (analysis.finding ?? '')

@@ -1,5 +1,5 @@
 import { BYE } from '../../core/records/frames/connection.ts'
-import type { Contact } from '../../core/rollout/analysis/cut-off.ts'
+import type { Contact } from '../../core/rollout/analysis/checks/cut-off.ts'
 
 /** Remembers when a machine last had a peer or the DHT, and how its last peer has left. */
 export class ContactTracker {

@@ -13,7 +13,10 @@ import { unreachableText } from '../../core/records/node-faults.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
-import { declarationOf, declaredReadings } from '../../core/rollout/analysis/declared/checks.ts'
+import {
+  declarationOf,
+  declaredReadings
+} from '../../core/rollout/analysis/checks/declared/checks.ts'
 import { analysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
 import { expectedDuration } from '../../core/rollout/plan/duration.ts'
 import { describeRisePace, fleetPace, type FleetPace } from '../estimate/fleet-pace.ts'

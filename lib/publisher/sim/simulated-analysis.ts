@@ -23,8 +23,8 @@ import {
   type Attempt,
   type Canary
 } from '../../core/rollout/analysis/driver.ts'
-import type { AnalysisContext } from '../../core/rollout/analysis/finding.ts'
-import { isMeasurable } from '../../core/rollout/analysis/measuring.ts'
+import type { AnalysisContext } from '../../core/rollout/analysis/blame.ts'
+import { isMeasurable } from '../../core/rollout/analysis/checks/requests/measuring.ts'
 import type { Sample } from '../../core/rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
 import type { AnalysisState } from '../../core/rollout/analysis/types.ts'
@@ -34,7 +34,7 @@ import {
   stepOf,
   type Members
 } from '../../core/rollout/analysis/turns.ts'
-import { isVerificationDue } from '../../core/rollout/analysis/verification.ts'
+import { isVerificationDue } from '../../core/rollout/analysis/checks/verify.ts'
 import type { MemberStatus } from './simulated-members.ts'
 import type { TrafficModel } from './traffic-model.ts'
 import type { Workload } from './workloads.ts'

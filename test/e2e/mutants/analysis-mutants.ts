@@ -1,11 +1,11 @@
 /** Faults in a node's canary analysis. */
 import type { Mutant } from './mutant.ts'
 
-const signals = 'core/rollout/analysis/request-signals.js'
-const measuring = 'core/rollout/analysis/measuring.js'
+const signals = 'core/rollout/analysis/checks/requests/request-signals.js'
+const measuring = 'core/rollout/analysis/checks/requests/measuring.js'
 const driver = 'core/rollout/analysis/driver.js'
-const findings = 'core/rollout/analysis/process-findings.js'
-const verification = 'core/rollout/analysis/verification.js'
+const findings = 'core/rollout/analysis/checks/processes/check.js'
+const verification = 'core/rollout/analysis/checks/verify.js'
 
 export const analysisMutants: Readonly<Record<string, Mutant>> = {
   'verify-unfinished': {
@@ -15,14 +15,14 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'verify-pass': {
     description: 'a pass of the verify command does not count as measured',
-    edits: [[verification, "verification?.result === 'passed'", 'false']],
+    edits: [['core/rollout/analysis/analysis.js', "verification?.result === 'passed'", 'false']],
     search: 'verify'
   },
   'verify-outage': {
     description: 'the release is blamed although the old version fails the verify command too',
     edits: [
       [
-        driver,
+        verification,
         "attribute(analysis, 'affected', settings, context)",
         "attribute(analysis, 'recovered', settings, context)"
       ]
@@ -31,7 +31,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'verify-new-route': {
     description: 'a test that only the new version could pass counts as an outage for ever',
-    edits: [[driver, 'failure !== null && !hasOwnCommand', 'false']],
+    edits: [[verification, 'failure !== null && !hasOwnCommand', 'false']],
     search: 'verify'
   },
   'worker-idle': {
@@ -47,19 +47,33 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   'worker-lock': {
     description: "a worker that waits for the old worker's lock counts as idle",
     edits: [
-      ['core/rollout/analysis/idle-workers.js', 'return window.hasOldWorkers &&', 'return false &&']
+      [
+        'core/rollout/analysis/checks/processes/idle-workers.js',
+        'return window.hasOldWorkers &&',
+        'return false &&'
+      ]
     ],
     search: 'workers'
   },
   'worker-quieter': {
     description: 'a worker that only logs less counts as idle',
-    edits: [['core/rollout/analysis/activity.js', 'return isUnexplained ||', 'return true ||']],
+    edits: [
+      [
+        'core/rollout/analysis/checks/processes/activity.js',
+        'return isUnexplained ||',
+        'return true ||'
+      ]
+    ],
     search: 'workers'
   },
   'reading-keeps-pass': {
     description: 'a reading that has become worse does not suspend the pass',
     edits: [
-      ['core/rollout/analysis/declared/worse-reading.js', 'isClearlyWorse(one, seen)', 'false']
+      [
+        'core/rollout/analysis/checks/declared/worse-reading.js',
+        'isClearlyWorse(one, seen)',
+        'false'
+      ]
     ],
     search: 'readings'
   },
@@ -78,7 +92,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
     description: 'every member with a worse reading tests the old version',
     edits: [
       [
-        'core/rollout/analysis/declared/observe.js',
+        'core/rollout/analysis/checks/declared/observe.js',
         "row.action === 'wait' ? waiting : null",
         'null'
       ]
@@ -97,12 +111,12 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'analysis-4xx': {
     description: 'the canary analysis ignores 4xx responses',
-    edits: [[signals, '[refusalKind(working, baseline, margins.errors)]', '[]']],
+    edits: [[signals, 'refusalKind(working, baseline, margins.errors),', '']],
     search: 'analysis'
   },
   'analysis-hang': {
     description: 'the canary analysis ignores unanswered requests',
-    edits: [[signals, '[unansweredKind(working, margins.errors)]', '[]']],
+    edits: [[signals, 'unansweredKind(working, margins.errors),', '']],
     search: 'analysis'
   },
   'analysis-tail': {
@@ -112,7 +126,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'analysis-routes': {
     description: 'the canary analysis does not judge single routes',
-    edits: [[signals, 'route !== allRequests', 'false']],
+    edits: [[signals, '[...kind.single]', '[]']],
     search: 'analysis'
   },
   'analysis-warm-up': {
@@ -132,17 +146,27 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'gross-needs-baseline': {
     description: 'only the statistical test finds a gross failure',
-    edits: [['core/rollout/analysis/gross-failure.js', 'minFailures = 20', 'minFailures = 1e9']],
+    edits: [
+      [
+        'core/rollout/analysis/checks/requests/gross-failure.js',
+        'minFailures = 20',
+        'minFailures = 1e9'
+      ]
+    ],
     search: 'client-outages'
   },
   'gross-path-unnamed': {
     description: 'a new path that always fails counts only as a share of all requests',
-    edits: [['core/rollout/analysis/failure-scopes.js', 'Object.entries(paths)', '[]']],
+    edits: [
+      ['core/rollout/analysis/checks/requests/failure-scopes.js', 'Object.entries(paths)', '[]']
+    ],
     search: 'client-outages'
   },
   'gross-all-test': {
     description: 'every member tests the old version in an outage',
-    edits: [['core/rollout/analysis/gross-response.js', "row.action === 'wait'", 'false']],
+    edits: [
+      ['core/rollout/analysis/checks/requests/gross-check.js', "row.action === 'wait'", 'false']
+    ],
     search: 'gross'
   },
   'gross-keeps-pass': {

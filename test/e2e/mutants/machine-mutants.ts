@@ -12,7 +12,7 @@ export const machineMutants: Readonly<Record<string, Mutant>> = {
   },
   'stays-cut-off': {
     description: 'a node that its release has cut off never tests the old version',
-    edits: [['core/blame/cut-off-rows.js', 'isLasting: true', 'isLasting: []']],
+    edits: [['core/rollout/analysis/checks/cut-off.js', 'isLasting: true', 'isLasting: []']],
     search: 'cut-off'
   },
   'cut-off-halts': {
@@ -22,7 +22,9 @@ export const machineMutants: Readonly<Record<string, Mutant>> = {
   },
   'cut-off-test-repeats': {
     description: 'a node whose link is down keeps switching between both versions',
-    edits: [['core/blame/cut-off-rows.js', 'wasCutOffOnBoth: true', 'wasCutOffOnBoth: []']],
+    edits: [
+      ['core/rollout/analysis/checks/cut-off.js', 'wasCutOffOnBoth: true', 'wasCutOffOnBoth: []']
+    ],
     search: 'cut-off'
   },
   'reboot-loop': {

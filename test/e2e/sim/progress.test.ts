@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
-import { declaredProblem } from '../../../lib/core/rollout/analysis/declared/text.ts'
+import { declaredProblem } from '../../../lib/core/rollout/analysis/checks/declared/text.ts'
 import { daemonFormat } from '../../support/core/analysis.ts'
 import {
   counter,

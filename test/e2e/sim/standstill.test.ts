@@ -2,12 +2,12 @@
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { attemptRows } from '../../../lib/core/blame/attempt-rows.ts'
-import { standstillRows } from '../../../lib/core/blame/standstill-rows.ts'
+import { standstillRows } from '../../../lib/core/rollout/analysis/checks/declared/standstill-rows.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
 import {
   declaredProblem,
   standstillHold
-} from '../../../lib/core/rollout/analysis/declared/text.ts'
+} from '../../../lib/core/rollout/analysis/checks/declared/text.ts'
 import { daemonFormat } from '../../support/core/analysis.ts'
 import {
   PeerFleet,

@@ -5,18 +5,16 @@ import { withPace } from '../../../lib/core/records/authority/pace-extension.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
 import { latencyBucket, type RouteCounts } from '../../../lib/core/records/measurement.ts'
 import {
-  holdOf,
   noPrecedent,
   type Analysis,
   type Precedent
 } from '../../../lib/core/rollout/analysis/analysis.ts'
-import type { Activity } from '../../../lib/core/rollout/analysis/activity.ts'
+import type { Activity } from '../../../lib/core/rollout/analysis/checks/processes/activity.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
-import { isCheckingWorkers } from '../../../lib/core/rollout/analysis/early-result.ts'
+import { isCheckingWorkers } from '../../../lib/core/rollout/analysis/checks/requests/measuring.ts'
 import { keepBaseline } from '../../../lib/core/rollout/analysis/kept-baseline.ts'
-import type { AnalysisContext } from '../../../lib/core/rollout/analysis/finding.ts'
+import type { AnalysisContext } from '../../../lib/core/rollout/analysis/blame.ts'
 import { canaryFormat } from '../../../lib/core/rollout/analysis/format.ts'
-import type { Usage } from '../../../lib/core/rollout/analysis/resources.ts'
 import {
   emptyRoute,
   emptySample,
@@ -30,6 +28,8 @@ import {
 import type { AnalysisView } from '../../../lib/core/rollout/analysis/types.ts'
 import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
+import { holdOf } from '../../../lib/core/rollout/analysis/checks/list.ts'
+import type { Usage } from '../../../lib/core/rollout/analysis/usage.ts'
 
 export const daemonFormat = canaryFormat({ attempt: 'record', id: 'handovers' })
 export const newRelease = 'n'.repeat(51) + 'y'

@@ -1,9 +1,9 @@
 /** One node with the default plan, which serves drawn traffic and does what its analysis says. */
 import { SECOND } from '../../../lib/core/base/units.ts'
 import { unmatchedRoute, type RouteCounts } from '../../../lib/core/records/measurement.ts'
-import { hasPassed, holdOf, noPrecedent } from '../../../lib/core/rollout/analysis/analysis.ts'
+import { hasPassed, noPrecedent } from '../../../lib/core/rollout/analysis/analysis.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
-import { goesBack } from '../../../lib/core/rollout/analysis/finding.ts'
+import { goesBack } from '../../../lib/core/rollout/analysis/blame.ts'
 import { keepBaseline } from '../../../lib/core/rollout/analysis/kept-baseline.ts'
 import {
   addRouteCounts,
@@ -18,6 +18,7 @@ import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { binomial } from '../../../lib/publisher/sim/traffic-model.ts'
 import { defaultContext as context } from './analysis.ts'
 import { demandOn, type Build, type Traffic } from './client-traffic.ts'
+import { holdOf } from '../../../lib/core/rollout/analysis/checks/list.ts'
 
 export interface Switch {
   readonly atMs: number

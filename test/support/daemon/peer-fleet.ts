@@ -19,12 +19,15 @@ import { awaitsOldVersion, retryAtOnce } from '../../../lib/core/rollout/analysi
 import {
   noMovements,
   type Movements
-} from '../../../lib/core/rollout/analysis/declared/movement.ts'
-import { abstains, type UnreadMetric } from '../../../lib/core/rollout/analysis/declared/checks.ts'
+} from '../../../lib/core/rollout/analysis/checks/declared/movement.ts'
+import {
+  abstains,
+  type UnreadMetric
+} from '../../../lib/core/rollout/analysis/checks/declared/checks.ts'
 import {
   standstillHold,
   worseReadingText
-} from '../../../lib/core/rollout/analysis/declared/text.ts'
+} from '../../../lib/core/rollout/analysis/checks/declared/text.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
 import { emptySample } from '../../../lib/core/rollout/analysis/sample.ts'
 import { stepOf, type OtherMember } from '../../../lib/core/rollout/analysis/turns.ts'

@@ -9,6 +9,7 @@ import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { regressionFault } from '../../../lib/daemon/node/views/fault-monitor.ts'
 import type { StatusView } from '../../../lib/daemon/node/views/views.ts'
 import { buildFleetReport } from '../../../lib/daemon/status/publish-status.ts'
+import { findingName } from '../../../lib/core/rollout/analysis/finding.ts'
 
 export const [oldId, newId] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)]
 export const [oldRelease, newRelease] = [toZ32(oldId), toZ32(newId)]
@@ -27,8 +28,13 @@ const quarantined = (why: string, reason: string, code: string) => ({
   quarantine: [{ release: newRelease, why, reason, code }]
 })
 const failed = quarantined('own', 'regression', 'HEALTH_FAILED')
+/** The last release calls it `signal`, and keeps only its name. */
+const finding = (kind: 'verify' | 'errors' | 'output' | 'idle') => ({
+  finding: { kind },
+  signal: findingName({ kind })
+})
 const failedTest = (isAmbiguous: boolean) => ({
-  signal: 'verify',
+  ...finding('verify'),
   verification: { result: 'failed', failure: 'exited with code 1', isAmbiguous, waitMs: 0 }
 })
 
@@ -49,7 +55,7 @@ export const situations = {
   'a failing probe': { status: { ...upgraded, app: { health: 'unwell' } } },
   'more errors without a way back': {
     status: upgraded,
-    analysis: { state: 'regressed', signal: 'errors' }
+    analysis: { state: 'regressed', ...finding('errors') }
   },
   'a failed test without a way back': {
     status: upgraded,
@@ -61,9 +67,9 @@ export const situations = {
     status: quarantined('host', 'inconclusive', 'QUARANTINED'),
     analysis: { state: 'inconclusive', ...failedTest(true) }
   },
-  'more errors': { status: failed, analysis: { state: 'failed', signal: 'errors' } },
-  'more error output': { status: failed, analysis: { state: 'failed', signal: 'error output' } },
-  'idle workers': { analysis: { state: 'verifying', signal: 'worker activity' } },
+  'more errors': { status: failed, analysis: { state: 'failed', ...finding('errors') } },
+  'more error output': { status: failed, analysis: { state: 'failed', ...finding('output') } },
+  'idle workers': { analysis: { state: 'verifying', ...finding('idle') } },
   'a rollback after a regression': {
     unmet: {
       id: 'gate',

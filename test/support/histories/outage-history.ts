@@ -4,7 +4,7 @@
  * symptoms ends on no server.
  */
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import type { VerifyPort } from '../../../lib/core/rollout/analysis/verification.ts'
+import type { VerifyPort } from '../../../lib/core/rollout/analysis/checks/verify.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import type { Process } from './network.ts'
 import { OutageApp, type OutageWorld, type Symptoms } from './outage-app.ts'

@@ -1,12 +1,11 @@
 /** The state of one node's canary analysis of one release. */
 import { isLastAttempt, type Attempts } from '../../blame/attempts.ts'
-import type { DeclaredChecks } from './declared/checks.ts'
-import type { OutputCheck } from './error-output.ts'
-import type { ActivityCheck } from './idle-workers.ts'
-import type { ResourceCheck } from './resources.ts'
-import { emptySample, type Sample } from './sample.ts'
+import { hasShownWork } from './checks/declared/checks.ts'
+import { emptySample, sampleFormat, type Sample } from './sample.ts'
 import type { AnalysisState, Coverage } from './types.ts'
-import type { Tally } from './usual.ts'
+import { isSameFinding, type Finding } from './finding.ts'
+import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import * as json from '../../records/json-format.ts'
 
 /** What other nodes had reported about the release when an attempt began. */
 export interface Precedent {
@@ -18,77 +17,39 @@ export interface Precedent {
 
 export const noPrecedent: Precedent = { isFirstStage: true, isFirstNode: true }
 
-/** What is known of the release's `verify` command. */
-export interface Verification {
-  /** Of the new version in this attempt. */
-  readonly result: 'pending' | 'passed' | 'failed'
-  /** How the command failed, such as `exited with code 22`. */
-  readonly failure: string | null
-  /** False while a regression in traffic is being confirmed, which only traffic can do. */
-  readonly replacesTraffic: boolean
-  /**
-   * The old version has failed too, but has no command of its own. It may never have been able to
-   * pass the new one, so its failure does not prove an outage.
-   */
-  readonly isAmbiguous: boolean
-  /** After a failure: the time until the command runs again. */
-  readonly waitMs: number
-}
+const tallyFormat = json.struct({ failed: json.number, requests: json.number })
+
+export const questionFormat = json.struct({
+  text: json.string,
+  /** False for a fact on a node that cannot roll back. */
+  isGuess: json.boolean,
+  ageMs: json.number,
+  /** The age at which the node rolls back; null if it never does. */
+  limitMs: json.nullable(json.number)
+})
 
 /** A finding that blocks the rollout until it ends or the signers answer. */
-export interface BlockingFinding {
-  readonly text: string
-  /** False for a fact on a node that cannot roll back. */
-  readonly isGuess: boolean
-  readonly ageMs: number
-  /** The age at which the node rolls back; null if it never does. */
-  readonly limitMs: number | null
-}
+export type BlockingFinding = json.Infer<typeof questionFormat>
+
+export const replacedFormat = json.struct({
+  /** What it did just before the switch. */
+  before: sampleFormat,
+  isProven: json.boolean,
+  /** Whether it printed far more errors than the last proven version. */
+  hasPrintedMore: json.boolean,
+  /** The baseline once the incident has ended. */
+  usual: sampleFormat,
+  /** The release's own recent requests, and the latest of them while those fail far less. */
+  since: tallyFormat,
+  drop: tallyFormat
+})
 
 /** The version that a release has replaced, if that was in an incident or unproven. */
-export interface ReplacedVersion {
-  /** What it did just before the switch. */
-  readonly before: Sample
-  readonly isProven: boolean
-  /** Whether it printed far more errors than the last proven version. */
-  readonly hasPrintedMore: boolean
-  /** The baseline once the incident has ended. */
-  readonly usual: Sample
-  /** The release's own recent requests, and the latest of them while those fail far less. */
-  readonly since: Tally
-  readonly drop: Tally
-}
-
-/** The requests of one scope since they began to fail. The times are ages of the attempt. */
-export interface Streak extends Tally {
-  /** The added errors of the first window, if that was partly before the onset and is not in the tally. */
-  readonly earlier: number
-  readonly onsetMs: number
-  /** The end of the last window in which requests failed. */
-  readonly lastMs: number
-  /** How clearly requests have succeeded since then; 0 if they have not. */
-  readonly recovered: number
-}
-
-export interface GrossCheck {
-  readonly streaks: ReadonlyMap<string, Streak>
-  /** The requests since a streak became notable. */
-  readonly sample: Sample
-  /** Whether a failure has ended by itself or was an outage, so that a service may come and go. */
-  readonly isUnsteady: boolean
-  /** The `elapsedMs` since which the old version has worked, while that is too short for a result. */
-  readonly worksSinceMs: number | null
-  /** The paths without a route that the old version has failed in a test. */
-  readonly oldBugs: readonly string[]
-  /** Whether the node waits for its turn because of a gross failure. */
-  readonly isWaiting: boolean
-  /** The gross failure that went on when the release regressed, whichever check found that. */
-  readonly found: { readonly scope: string; readonly onsetMs: number } | null
-}
+export type ReplacedVersion = json.Infer<typeof replacedFormat>
 
 /** The regression that an attempt has to confirm or rule out. */
 export interface EarlierRegression {
-  readonly signal: string
+  readonly finding: Finding
   readonly route: string | null
   /** The age of that attempt when it regressed, and when its failure began if that was gross. */
   readonly ageMs: number
@@ -97,21 +58,12 @@ export interface EarlierRegression {
   readonly wasOnOldRoutes: boolean
 }
 
-export const cutOffSignal = 'cut-off'
+/** Each check declares its own fields here, from its own file. */
+// oxlint-disable-next-line typescript/no-empty-object-type
+export interface CheckStates {}
 
-/** What is known about a loss of all peers. It lasts over the attempts of a release. */
-export interface CutOffCheck {
-  /** Whether the node has reached anybody in the last test of the old version. */
-  readonly oldVersion: 'untested' | 'works' | 'fails'
-  /** How long the release has been without any peer; null unless that can lead to a test. */
-  readonly lostMs: number | null
-  /** The release's age at the loss that led to the last test. */
-  readonly ageMs: number
-  /** How much longer the version that serves must stay connected. */
-  readonly proveMs: number
-}
-
-export interface Analysis extends Precedent, Attempts {
+/** The fields that all checks share. `CheckStates` adds those that one of them owns. */
+export interface Analysis extends Precedent, Attempts, CheckStates {
   readonly state: AnalysisState
   readonly method: 'baseline' | 'split'
   /** The observed time in this state. Clock changes and daemon downtime do not count. */
@@ -120,18 +72,16 @@ export interface Analysis extends Precedent, Attempts {
   readonly ageMs: number
   /** For how long a finding has waited for this node's turn to test the old version; else null. */
   readonly waitedMs: number | null
-  /** Null if the node does not, or no longer, look for a gross failure. */
-  readonly gross: GrossCheck | null
   /** The `elapsedMs` at which the warm-up ended; null until then. */
   readonly warmedUpMs: number | null
   /**
-   * The signal of a regression that outlasted the longest warm-up and ended with the rollback. A slow
+   * A regression that outlasted the longest warm-up and ended with the rollback. A slow
    * start does not explain it, so the next attempt only has to rule out a coincidence.
    */
-  readonly lastingSignal: string | null
+  readonly lastingFinding: Finding | null
   readonly repeats: EarlierRegression | null
-  /** The signals in which the old version was already worse than usual before the release began. */
-  readonly earlierFaults: readonly string[]
+  /** The respects in which the old version was already worse than usual before the release began. */
+  readonly earlierFaults: readonly Finding[]
   /** How much longer a version that has its result is watched for a late regression. */
   readonly watchMs: number
   /** Windows with data: of this attempt or watch, and after a regression of `recent`. */
@@ -147,29 +97,15 @@ export interface Analysis extends Precedent, Attempts {
   readonly recent: Sample
   /** The e-value of each signal. Those near zero are left out. */
   readonly evidence: ReadonlyMap<string, number>
-  /** The signal that regressed, and its route. */
-  readonly signal: string | null
+  /** What has regressed, and on which route. */
+  readonly finding: Finding | null
   readonly route: string | null
-  /** Null if resources are not, or no longer, compared. */
-  readonly resources: ResourceCheck | null
-  /** The same for the activity of workers. */
-  readonly activity: ActivityCheck | null
-  /** After a regression in output, the check that found it comes first. */
-  readonly outputs: readonly OutputCheck[]
-  /** Tells after a rollback whether the old version's workers take jobs again. */
-  readonly oldWorkers: ActivityCheck | null
   readonly question: BlockingFinding | null
   /** Whether the node has rolled back because nobody answered, so that it need not ask again. */
   readonly wasUnanswered: boolean
   /** The name of the last row of the table of blame that this attempt has carried out. */
   readonly decidedBy?: string | undefined
   readonly coverage: Coverage
-  /** Null if the release has no `verify` command, or this node runs none. */
-  readonly verification: Verification | null
-  /** Null unless `ota.json` has `verify.peer` or a reading with `bad`. */
-  readonly declared: DeclaredChecks | null
-  /** Absent unless the node has lost all peers. */
-  readonly cutOff?: CutOffCheck | undefined
 }
 
 /** What each version did in about `windowMs`. */
@@ -184,26 +120,22 @@ export function enter(analysis: Analysis, state: AnalysisState): Analysis {
   return { ...analysis, ...times, state, windows: 0, recent: emptySample }
 }
 
-export const endedChecks = { resources: null, outputs: [], activity: null, question: null } as const
-
 /** Ends every comparison. The caller keeps the one that the check of the old version needs. */
-export function regress(analysis: Analysis, signal: string): Analysis {
+export function regress(analysis: Analysis, finding: Finding): Analysis {
   // The second attempt has passed the check that failed the first, so a finding of another check repeats nothing.
   const { repeats, confirmations } = analysis
-  const isNew = hasPassed(analysis) && repeats !== null && repeats.signal !== signal
+  const isNew = hasPassed(analysis) && repeats !== null && !isSameFinding(finding, repeats.finding)
   return {
     ...enter(analysis, 'regressed'),
-    ...endedChecks,
+    resources: null,
+    outputs: [],
+    activity: null,
+    question: null,
     confirmations: isNew && !isLastAttempt(analysis) ? 0 : confirmations,
-    signal,
+    finding,
     route: null,
     method: 'baseline'
   }
-}
-
-/** What blocks the rollout, in words. */
-export function holdOf({ question, resources }: Analysis): string | null {
-  return question?.text ?? resources?.hold ?? null
 }
 
 /** Whether the node keeps a release that has regressed, and asks the signers. */
@@ -225,4 +157,26 @@ export function hasPassed({ state }: Pick<Analysis, 'state'>): boolean {
 
 export function usesSplit({ state, method }: Analysis): boolean {
   return state === 'measuring' && method === 'split'
+}
+
+/** Whether a pass of the release's own checks stands in for the requests that a result needs. */
+export function isVerified(analysis: Pick<Analysis, 'verification' | 'declared'>): boolean {
+  const { verification } = analysis
+  return (
+    (verification?.result === 'passed' && verification.replacesTraffic) || hasShownWork(analysis)
+  )
+}
+
+/** Whether the new version has yet to finish the command. */
+export function awaitsVerification({ state, verification }: Analysis): boolean {
+  return state === 'measuring' && verification?.result === 'pending'
+}
+
+/** For a check that lasts the period and the watch, and has observed the version for `ageMs`. */
+export function isWatchOver(
+  analysis: Analysis,
+  ageMs: number,
+  settings: AnalysisSettings
+): boolean {
+  return hasPassed(analysis) && ageMs >= settings.periodMs + settings.watchMs
 }

@@ -6,10 +6,11 @@ import { attemptRows, type AttemptRow } from '../../blame/attempt-rows.ts'
 import { judgeAttempt, withoutCounting, type OldVersionTest } from '../../blame/attempts.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, type Analysis } from './analysis.ts'
-import { blameFor, blameSignalOf, isIgnored, type AnalysisContext } from './finding.ts'
-import { compareWithBaseline, isMeasurable } from './measuring.ts'
-import { resemblesOutage } from './gross-failure.ts'
+import { blameFor, blameSignalOf, isIgnored, type AnalysisContext } from './blame.ts'
+import { compareWithBaseline, isMeasurable } from './checks/requests/measuring.ts'
+import { resemblesOutage } from './checks/requests/gross-failure.ts'
 import { areMostWorse, noMembers } from './turns.ts'
+import { isSameFinding } from './finding.ts'
 
 /** Whether the version that serves shows the regression; null while that is unknown. */
 export type Recovery = 'recovered' | 'affected' | null
@@ -124,7 +125,7 @@ export function judge(
   const { row, attempts } = judgeAttempt(before, {
     signal,
     mayHaveBrokenOld: context.hasReleaseCommand,
-    predatesRelease: before.earlierFaults.includes(before.signal ?? ''),
+    predatesRelease: before.earlierFaults.some((one) => isSameFinding(one, before.finding)),
     areMostWorse: Boolean(before.declared?.worse) && areMostWorse(context.members?.() ?? noMembers),
     isWidened: context.isWidened,
     isCompleted: context.isCompleted,

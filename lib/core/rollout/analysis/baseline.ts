@@ -2,7 +2,7 @@
 import { MINUTE } from '../../base/units.ts'
 import { unmatchedRoute } from '../../records/measurement.ts'
 import { minRequests } from '../plan/analysis-settings.ts'
-import { hasRoutes, isUserRoute, tallyOf, userTally } from './routes.ts'
+import { isUserRoute, tallyOf, userTally } from './routes.ts'
 import {
   addSamples,
   emptyRoute,
@@ -128,7 +128,7 @@ export function baselineOf(history: History, release: string): Sample {
 /** For a rollback, the routes that its files did not serve when they last ran, as `earlier` shows. */
 function isLaterRoute(earlier: readonly Sample[]): (name: string) => boolean {
   const old = earlier.reduce(addSamples, emptySample)
-  const isKnown = old.requests >= minRequests && hasRoutes(old)
+  const isKnown = old.requests >= minRequests
   return (name) => isKnown && isUserRoute(name) && (old.routes.get(name)?.successes ?? 0) === 0
 }
 

@@ -8,14 +8,15 @@ import { samplesOf, type History } from './baseline.ts'
 import { addSamples, emptySample, readingsOf, type Sample } from './sample.ts'
 import { exp, isBeyondLimit, ln, type Observation } from './sequential-test.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
-import type { Signal } from './signal.ts'
-import { signalsFor } from './signals.ts'
+import { signalFor, type Signal } from './checks/requests/signal.ts'
+import { signalsFor } from './checks/requests/signals.ts'
+import { metricFinding, type Finding } from './finding.ts'
 
 /** `none`: the old version has no readings. `few`: the new one has too few to tell. */
 export interface Comparison {
   readonly result: 'none' | 'few' | 'fine' | 'worse' | 'regressed'
-  /** The signal that is worse. */
-  readonly signal: string | null
+  /** What is worse. */
+  readonly finding: Finding | null
 }
 
 const minReadings = 10
@@ -37,16 +38,16 @@ export function compareRuns(
   const after = runs.reduce(addSamples, emptySample)
   const signals = signalsFor(before, settings)
   const judged = settings.metrics.flatMap((spec) => {
-    const signal = signals.find(({ name }) => name === `metric ${spec.name}`)
+    const signal = signalFor(metricFinding(spec), signals)
     return signal === undefined ? [] : [{ spec, signal }]
   })
-  if (settings.policy === 'off' || judged.length === 0) return { result: 'none', signal: null }
+  if (settings.policy === 'off' || judged.length === 0) return { result: 'none', finding: null }
   const regressed = judged.find(({ signal }) => hasRegressed(signal, runs))
-  if (regressed !== undefined) return { result: 'regressed', signal: regressed.signal.name }
+  if (regressed !== undefined) return { result: 'regressed', finding: regressed.signal.finding }
   const worse = judged.find(({ spec, signal }) => looksWorse(spec, signal, before, after))
-  if (worse !== undefined) return { result: 'worse', signal: worse.signal.name }
+  if (worse !== undefined) return { result: 'worse', finding: worse.signal.finding }
   const hasEnough = judged.every(({ spec }) => readingsOf(after, spec.name).count >= minReadings)
-  return { result: hasEnough ? 'fine' : 'few', signal: null }
+  return { result: hasEnough ? 'fine' : 'few', finding: null }
 }
 
 /** One bad run may be an outage, so it takes two, and most of them. */

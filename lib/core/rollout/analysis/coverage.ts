@@ -2,9 +2,9 @@
 import { mainProcess } from '../../records/ota-json/process-names.ts'
 import { checkNames, type CheckName, type ProcessChecks } from '../../records/process-checks.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
-import type { Activities } from './activity.ts'
+import type { Activities } from './checks/processes/activity.ts'
 import type { Analysis } from './analysis.ts'
-import { comparesReadings } from './declared/checks.ts'
+import { comparesReadings } from './checks/declared/checks.ts'
 import { userOutcomes } from './routes.ts'
 import type { AnalysisView, Coverage } from './types.ts'
 

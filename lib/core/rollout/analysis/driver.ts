@@ -4,35 +4,21 @@
  */
 import { memoize } from '../../base/memoize.ts'
 import { cached } from '../../base/once.ts'
-import { MINUTE } from '../../base/units.ts'
-import { countedAttempts, nextAttempt, noAttempts } from '../../blame/attempts.ts'
+import { nextAttempt, noAttempts } from '../../blame/attempts.ts'
 import { unmatchedRoute } from '../../records/measurement.ts'
 import {
   asksAboutRegression,
-  cutOffSignal,
-  endedChecks,
   hasPassed,
-  holdOf,
   isUndecided,
   usesSplit,
   enter,
-  regress,
   type Analysis,
   type EarlierRegression,
   type Precedent,
-  type Verification,
-  type AnalysisWindow
+  type CheckStates
 } from './analysis.ts'
-import { recordActivities, type Activities } from './activity.ts'
-import {
-  afterRollback,
-  attribute,
-  attributeWithoutRollback,
-  followOutage,
-  hasNewBaseline,
-  judge,
-  withFirstAnswer
-} from './attribution.ts'
+import { recordActivities, type Activities } from './checks/processes/activity.ts'
+import { afterRollback, followOutage, hasNewBaseline, awaitsOldVersion } from './attribution.ts'
 import {
   recordSample,
   samplesOf,
@@ -41,32 +27,10 @@ import {
   withoutLaterRoutes
 } from './baseline.ts'
 import { noCoverage, withCoverage } from './coverage.ts'
-import {
-  beginDeclared,
-  followsReadings,
-  hasOpenPause,
-  withoutFollowing,
-  type Declaration
-} from './declared/checks.ts'
-import { noMovements, withMovements, type Movements } from './declared/movement.ts'
-import {
-  attributeDeclared,
-  checkDeclared,
-  noAnswers,
-  type PeerAnswers
-} from './declared/observe.ts'
-import { beginOutputChecks, outputSignal, restarted } from './error-output.ts'
-import { isOnNewRoutes, withoutPaths } from './failure-scopes.ts'
-import { isIgnored, type AnalysisContext } from './finding.ts'
-import { beginGrossCheck, followStreaks, hasFreshFailures } from './gross-failure.ts'
-import { answerGrossFailure } from './gross-response.ts'
-import {
-  activitySignal,
-  beginActivityCheck,
-  beginOldWorkerCheck,
-  restartedWorkers,
-  type ActivityCheck
-} from './idle-workers.ts'
+import type { Declaration } from './checks/declared/checks.ts'
+import { noMovements, withMovements, type Movements } from './checks/declared/movement.ts'
+import { isOnNewRoutes, withoutPaths } from './checks/requests/failure-scopes.ts'
+import { isIgnored, type AnalysisContext } from './blame.ts'
 import {
   comparedHistories,
   earlierFaultsOf,
@@ -75,23 +39,25 @@ import {
   type Histories,
   type KeptBaseline
 } from './kept-baseline.ts'
-import { compareWithBaseline, measure, watch } from './measuring.ts'
-import { attributeProcessFinding, checkProcesses } from './process-findings.ts'
-import { followQuestion, withOldVersion } from './question.ts'
-import { replacedVersion, withRequests } from './replaced-version.ts'
-import { observeOldVersion, observeWithoutRollback } from './request-recovery.ts'
-import { beginResourceCheck, recordUsage, type Usage } from './resources.ts'
+import { compareWithBaseline } from './checks/requests/measuring.ts'
+import { followQuestion } from './question.ts'
+import { withOldVersion, replacedVersion, withRequests } from './replaced-version.ts'
 import { userOutcomes } from './routes.ts'
 import { emptySample, type Sample } from './sample.ts'
 import { withPresent } from './survey.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
+import { isVerificationDue, withVerifyResult, type VerifyResult } from './checks/verify.ts'
 import {
-  beginVerification,
-  isVerificationDue,
-  verifyIntervalMs,
-  verifySignal,
-  type VerifyResult
-} from './verification.ts'
+  holdOf,
+  beginChecks,
+  checks,
+  endChecks,
+  observeChecks,
+  regressionsOf
+} from './checks/list.ts'
+import { recordUsage, type Usage } from './usage.ts'
+import type { AttemptStart, CheckWindow } from './checks/check.ts'
+import type { PeerAnswers } from './checks/declared/answers.ts'
 
 export interface Upgrade {
   readonly release: string
@@ -183,8 +149,7 @@ export function followInstallation(canary: Canary, installation: Installation): 
   if (analysis.state === 'regressed')
     return { ...attempt, analysis: afterRollback(analysis, installation.context(attempt)) }
   if (!isWatching(analysis)) return attempt
-  const ended = { ...endedChecks, gross: null, declared: withoutFollowing(analysis.declared) }
-  return { ...attempt, analysis: { ...enter(analysis, analysis.state), ...ended } }
+  return { ...attempt, analysis: enter(endChecks(analysis), analysis.state) }
 }
 
 function beginAttempt(
@@ -217,9 +182,7 @@ function beginAttempt(
       : isOutdated || (isKept && then.risen.has(route)) || route === unmatchedRoute
   )
   const baseline = withLaterRoutesBroken(current, earlier)
-  const resources = beginResourceCheck(past.usage, reference, settings)
   const worked = samplesOf(past.activities, reference)
-  const isUnmeasured = userOutcomes(then.usual).good < minRequests
   const old = {
     blocks: samplesOf(recent.history, upgrade.previous),
     provenBlocks: proven?.history.map(({ sample }) => sample),
@@ -228,9 +191,6 @@ function beginAttempt(
   }
   const analysis = beginAnalysis(last && { ...last, baseline }, baseline, settings, {
     ...precedent,
-    verifies,
-    gross: isCompared && upgrade.previous !== '' ? beginGrossCheck(retried) : null,
-    declared: declaration && beginDeclared(declaration, old, retried?.declared ?? null, settings),
     earlierFaults: earlierFaultsOf(atBeginning, reference, settings),
     replaced: replacedVersion(
       canary,
@@ -238,10 +198,14 @@ function beginAttempt(
       { before: withoutLaterRoutes(now.present, earlier), usual: then.lasting },
       proven
     ),
-    resources,
-    oldWorkers: beginOldWorkerCheck(worked),
-    activity: beginActivityCheck(worked, settings),
-    outputs: resources ? beginOutputChecks(samplesOf(past.usage, reference), isUnmeasured) : []
+    inputs: {
+      isCompared: isCompared && upgrade.previous !== '',
+      isUnmeasured: userOutcomes(then.usual).good < minRequests,
+      usage: samplesOf(past.usage, reference),
+      activities: worked,
+      verifies,
+      declaration: declaration && { wanted: declaration, old }
+    }
   })
   return { ...identity, analysis: withCoverage(analysis, worked, settings) }
 }
@@ -260,30 +224,23 @@ export function withoutSplit(attempt: Attempt, settings: AnalysisSettings): Atte
 
 /** Whether a version that has its result is still compared with the old one. */
 function isWatching(analysis: Analysis): boolean {
-  const watchesRequests = analysis.watchMs > 0 || analysis.gross !== null
-  const watchesReadings = hasOpenPause(analysis) || followsReadings(analysis)
-  return hasPassed(analysis) && (watchesRequests || hasProcessChecks(analysis) || watchesReadings)
-}
-
-function hasProcessChecks({ resources, outputs, activity }: Analysis): boolean {
-  return resources !== null || outputs.length > 0 || activity !== null
+  return hasPassed(analysis) && checks.some((check) => check.isWatching?.(analysis))
 }
 
 /** The time until the next window is due, or null if the analysis needs no more. */
 export function nextWindowMs(analysis: Analysis, settings: AnalysisSettings): number | null {
   if (isUndecided(analysis)) return settings.windowMs
   if (!isWatching(analysis)) return null
-  if (analysis.activity !== null || holdOf(analysis) !== null) return settings.windowMs
-  if (analysis.waitedMs !== null || hasFreshFailures(analysis, settings)) return settings.windowMs
-  if (followsReadings(analysis)) return settings.windowMs
-  // Without traffic, the check of resources is all that precedes the node's report.
-  const isYoung = (analysis.resources?.ageMs ?? Infinity) < settings.periodMs
-  return isYoung && analysis.watchMs === 0 ? settings.windowMs : settings.watchWindowMs
+  const isUrgent =
+    holdOf(analysis) !== null ||
+    analysis.waitedMs !== null ||
+    checks.some((check) => check.needsShortWindows?.(analysis, settings))
+  return isUrgent ? settings.windowMs : settings.watchWindowMs
 }
 
 /** The version whose windows the analysis waits for. */
 export function observedRelease({ release, previous, analysis }: Attempt): string {
-  return analysis.state === 'verifying' || analysis.state === 'outage' ? previous : release
+  return awaitsOldVersion(analysis) ? previous : release
 }
 
 export function observeTraffic(
@@ -297,10 +254,14 @@ export function observeTraffic(
       ? attempt
       : { ...attempt, analysis: withRequests(attempt.analysis, sample, settings) }
   const context = withOldVersion(window.context, counted.analysis, settings)
-  const next = runChecks(counted, { ...window, context }, withoutIgnoredSignals(settings, context))
-  const followed = followOutage(next.analysis, settings, context)
+  const checked = runChecks(
+    counted,
+    { ...window, context },
+    withoutIgnoredSignals(settings, context)
+  )
+  const followed = followOutage(checked, settings, context)
   const analysis = followQuestion(attempt.analysis, followed, window, settings)
-  return analysis === next.analysis ? next : { ...next, analysis }
+  return analysis === attempt.analysis ? attempt : { ...attempt, analysis }
 }
 
 /** The signals of a baseline are cached by the identity of the settings. */
@@ -324,69 +285,31 @@ function withoutIgnoredSignals(
   }))
 }
 
-function runChecks(attempt: Attempt, window: JudgedWindow, settings: AnalysisSettings): Attempt {
-  const intervalMs = nextWindowMs(attempt.analysis, settings)
-  if (intervalMs === null || attempt.analysis.signal === cutOffSignal) return attempt
-  const old = window.samples.get(attempt.previous) ?? emptySample
-  const sample = window.samples.get(attempt.release) ?? emptySample
+function runChecks(attempt: Attempt, traffic: JudgedWindow, settings: AnalysisSettings): Analysis {
+  const { analysis } = attempt
+  const intervalMs = nextWindowMs(analysis, settings)
+  if (intervalMs === null) return analysis
+  const old = traffic.samples.get(attempt.previous) ?? emptySample
+  const all = traffic.samples.get(attempt.release) ?? emptySample
+  const sample = withoutPaths(all, analysis.gross?.oldBugs ?? [])
   // A stalled daemon must not use up the period in a few windows.
-  const maxMs = isDraining(attempt.analysis, old.requests - sample.requests) ? 0 : 1.5 * intervalMs
-  const durationMs = Math.min(window.durationMs, maxMs)
-  const { analysis: before } = attempt
-  const requests = { old, new: withoutPaths(sample, before.gross?.oldBugs ?? []), durationMs }
-  if (before.state !== 'measuring' && !hasPassed(before))
-    return compare(attempt, window, requests, settings)
-  const aged = followStreaks({ ...before, ageMs: before.ageMs + durationMs }, requests, settings)
-  const judged = compare({ ...attempt, analysis: aged }, window, requests, settings).analysis
-  const { context } = window
-  return {
-    ...attempt,
-    analysis: answerGrossFailure(aged, judged, { durationMs, context }, settings)
-  }
-}
-
-/** Runs the checks that compare the two versions. */
-function compare(
-  attempt: Attempt,
-  window: JudgedWindow,
-  requests: AnalysisWindow,
-  settings: AnalysisSettings
-): Attempt {
-  const { old, new: sample, durationMs } = requests
-  const { analysis: before } = attempt
-  if (before.signal === verifySignal)
-    return { ...attempt, analysis: awaitNextRun(before, durationMs) }
-  const { context, hasOldWorkers = false } = window
+  const maxMs = isDraining(analysis, old.requests - all.requests) ? 0 : 1.5 * intervalMs
   const serving = observedRelease(attempt)
-  const processes = {
-    durationMs: window.durationMs,
-    observedMs: durationMs,
+  const window: CheckWindow = {
+    durationMs: Math.min(traffic.durationMs, maxMs),
+    wholeMs: traffic.durationMs,
+    old,
+    new: sample,
     sample: serving === attempt.release ? sample : old,
-    usage: window.usage?.get(serving),
-    activities: window.activities?.get(serving),
-    hasOldWorkers,
-    context
+    usage: traffic.usage?.get(serving),
+    activities: traffic.activities?.get(serving),
+    hasOldWorkers: traffic.hasOldWorkers === true,
+    answers: traffic.answers,
+    context: traffic.context
   }
-  if (before.signal === outputSignal || before.signal === activitySignal)
-    return { ...attempt, analysis: attributeProcessFinding(before, processes, settings) }
-  const { declared } = before
-  const work = { ...(window.answers ?? noAnswers), durationMs, sample: processes.sample }
-  if (declared?.finding)
-    return {
-      ...attempt,
-      analysis: attributeDeclared({ ...before, declared }, work, settings, context)
-    }
-  const tested = checkDeclared(before, work, settings, context)
-  const checked = hasProcessChecks(tested) ? checkProcesses(tested, processes, settings) : tested
-  if (checked.signal !== before.signal) return { ...attempt, analysis: checked }
-  return { ...attempt, analysis: observeWindow(checked, requests, settings, context) }
-}
-
-/** After a failure of the `verify` command only its next run decides anything. */
-function awaitNextRun(analysis: Analysis, durationMs: number): Analysis {
-  const { verification: before, elapsedMs } = analysis
-  const verification = before && { ...before, waitMs: Math.max(0, before.waitMs - durationMs) }
-  return { ...analysis, verification, elapsedMs: elapsedMs + durationMs }
+  return analysis.finding === null
+    ? observeChecks({ ...analysis, ageMs: analysis.ageMs + window.durationMs }, window, settings)
+    : regressionsOf(analysis).follow(analysis, window, settings)
 }
 
 /** Takes the result of the run that `isVerificationDue` asked for, against `observedRelease`. */
@@ -396,76 +319,10 @@ export function observeVerification(
   settings: AnalysisSettings,
   context: AnalysisContext
 ): Attempt {
-  const { analysis: before } = attempt
-  const { verification } = before
-  if (verification === null || !isVerificationDue(before)) return attempt
-  const waitMs = verifyIntervalMs(before, settings)
-  const run = { ...result, last: { ...verification, waitMs } }
-  const analysis =
-    observedRelease(attempt) === attempt.release
-      ? verifyNewVersion(attempt, run, settings, withOldVersion(context, before, settings))
-      : verifyOldVersion(before, run, settings, context)
-  return {
-    ...attempt,
-    analysis: followQuestion(before, analysis, { durationMs: 0, context }, settings)
-  }
-}
-
-type VerifyRun = VerifyResult & { readonly last: Verification }
-
-function verifyNewVersion(
-  { analysis: before, previous }: Attempt,
-  { failure, isSkipped, last }: VerifyRun,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
-  if (isSkipped) return compareWithBaseline({ ...before, verification: null }, settings)
-  const hasCommandPassed = failure === null
-  const verification = { ...last, failure, result: hasCommandPassed ? 'passed' : 'failed' } as const
-  const analysis = { ...before, verification }
-  const isFirstInstall = previous === ''
-  if (isFirstInstall && hasCommandPassed) return { ...enter(analysis, 'passed'), signal: null }
-  if (before.state === 'measuring')
-    return hasCommandPassed ? analysis : withFirstAnswer(regress(analysis, verifySignal), context)
-  // A first install is not part of a rollout, so it only waits for a pass.
-  if (isFirstInstall) return analysis
-  return attributeWithoutRollback(
-    analysis,
-    hasCommandPassed ? 'recovered' : 'affected',
-    settings,
-    context
-  )
-}
-
-function verifyOldVersion(
-  before: Analysis,
-  { failure, hasOwnCommand, last }: VerifyRun,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
-  const isAmbiguous = failure !== null && !hasOwnCommand
-  const analysis = { ...before, verification: { ...last, isAmbiguous } }
-  if (failure === null) return attribute(analysis, 'recovered', settings, context)
-  if (before.state === 'verifying') return attribute(analysis, 'affected', settings, context)
-  const isLasting = before.elapsedMs >= verifyOutageMs(analysis, settings)
-  const oldVersion = isAmbiguous ? 'unclear' : 'fails'
-  return judge(analysis, { oldVersion, course: isLasting ? 'lasting' : 'present' }, context)
-}
-
-/**
- * How long the old version may fail the command too before the next attempt. If that may be no outage,
- * the waits begin short, and together outlast an outage of two periods.
- */
-function verifyOutageMs(analysis: Analysis, settings: AnalysisSettings): number {
-  if (analysis.verification?.isAmbiguous !== true) return settings.periodMs
-  return Math.min(settings.periodMs, ambiguousWaitsMs[countedAttempts(analysis) - 1] ?? 0)
-}
-
-const ambiguousWaitsMs = [2 * MINUTE, 4 * MINUTE, 10 * MINUTE, 15 * MINUTE, 2 * MINUTE]
-
-/** An attempt keeps the limits of the one before it, since the old version has since had a backlog. */
-function retriedActivity({ activity, confirmations }: Analysis): ActivityCheck | null {
-  return activity === null || confirmations === 0 ? null : restartedWorkers(activity)
+  if (!isVerificationDue(attempt.analysis)) return attempt
+  const verified = withVerifyResult(attempt, result, settings, context)
+  const window = { durationMs: 0, context }
+  return { ...attempt, analysis: followQuestion(attempt.analysis, verified, window, settings) }
 }
 
 /**
@@ -478,10 +335,25 @@ function isDraining(analysis: Analysis, oldSurplus: number): boolean {
 }
 
 function regressionOf(analysis: Analysis): EarlierRegression | null {
-  const { signal, route, ageMs, gross, baseline, control } = analysis
-  if (signal === null) return null
+  const { finding, route, ageMs, gross, baseline, control } = analysis
+  if (finding === null) return null
   const wasOnOldRoutes = !isOnNewRoutes(analysis, [baseline, control])
-  return { signal, route, ageMs, onsetMs: gross?.found?.onsetMs ?? null, wasOnOldRoutes }
+  return { finding, route, ageMs, onsetMs: gross?.found?.onsetMs ?? null, wasOnOldRoutes }
+}
+
+interface Start extends Partial<Precedent & Pick<Analysis, 'earlierFaults' | 'replaced'>> {
+  /** A check does not run without its inputs, unless it is given a state. */
+  readonly inputs?: Partial<AttemptStart>
+  readonly states?: Partial<CheckStates>
+}
+
+const noInputs: Omit<AttemptStart, 'retried'> = {
+  isCompared: false,
+  isUnmeasured: false,
+  usage: [],
+  activities: [],
+  verifies: false,
+  declaration: null
 }
 
 /** Starts an attempt. `previous` is the analysis of the last attempt with the same release. */
@@ -489,28 +361,12 @@ export function beginAnalysis(
   previous: Analysis | null,
   baseline: Sample,
   settings: AnalysisSettings,
-  start: Partial<
-    Precedent &
-      Pick<
-        Analysis,
-        | 'resources'
-        | 'outputs'
-        | 'activity'
-        | 'oldWorkers'
-        | 'declared'
-        | 'gross'
-        | 'earlierFaults'
-        | 'replaced'
-      > & {
-        verifies: boolean
-      }
-  > = {}
+  start: Start = {}
 ): Analysis {
-  const { isFirstStage = true, isFirstNode = true, resources = null, outputs = [] } = start
+  const { isFirstStage = true, isFirstNode = true } = start
   const retried = previous?.state === 'retrying' ? previous : null
   // A node that accepted the release and then followed a halt has no regression to retry.
   const isContinued = previous !== null && previous.state !== 'failed' && !hasPassed(previous)
-  const oldWorkers = retried?.oldWorkers ?? start.oldWorkers ?? null
   const analysis: Analysis = {
     state: 'measuring',
     method: 'split',
@@ -521,9 +377,8 @@ export function beginAnalysis(
     elapsedMs: 0,
     ageMs: 0,
     waitedMs: null,
-    gross: start.gross ?? null,
     warmedUpMs: null,
-    lastingSignal: retried !== null && retried.confirmations > 0 ? retried.lastingSignal : null,
+    lastingFinding: retried !== null && retried.confirmations > 0 ? retried.lastingFinding : null,
     repeats: retried && regressionOf(retried),
     earlierFaults: retried?.earlierFaults ?? start.earlierFaults ?? [],
     watchMs: 0,
@@ -534,38 +389,16 @@ export function beginAnalysis(
     canary: emptySample,
     recent: emptySample,
     evidence: new Map(),
-    signal: null,
+    finding: null,
     route: null,
-    resources,
-    // The old version's history now includes what may have been an outage.
-    outputs: retried?.outputs.length ? retried.outputs.map(restarted) : outputs,
-    oldWorkers: oldWorkers && restartedWorkers(oldWorkers),
     question: null,
     wasUnanswered: retried !== null && retried.confirmations > 0 && retried.wasUnanswered,
-    activity:
-      retried?.signal === activitySignal ? retriedActivity(retried) : (start.activity ?? null),
-    ...(retried?.cutOff && { cutOff: retried.cutOff }),
     coverage: noCoverage,
-    declared: start.declared ?? null,
-    verification: start.verifies === true ? beginVerification(retried) : null
+    ...beginChecks({ ...noInputs, ...start.inputs, retried }, settings),
+    ...start.states
   }
   // An unproven version is no control either.
   const isSplit =
     settings.splitPpm > 0 && settings.policy !== 'off' && start.replaced?.isProven !== false
   return isSplit ? analysis : compareWithBaseline(analysis, settings)
-}
-
-export function observeWindow(
-  analysis: Analysis,
-  window: AnalysisWindow,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
-  const { state, watchMs } = analysis
-  if (state === 'measuring') return withFirstAnswer(measure(analysis, window, settings), context)
-  if (hasPassed(analysis))
-    return watchMs > 0 ? withFirstAnswer(watch(analysis, window, settings), context) : analysis
-  if (state === 'regressed') return observeWithoutRollback(analysis, window, settings, context)
-  const isRolledBack = state === 'verifying' || state === 'outage'
-  return isRolledBack ? observeOldVersion(analysis, window, settings, context) : analysis
 }

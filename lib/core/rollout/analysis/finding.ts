@@ -1,140 +1,49 @@
-/** States what the analysis has found in the terms of the table of blame. */
-import { memoize } from '../../base/memoize.ts'
-import {
-  analysisRows,
-  type AnalysisFacts,
-  type AnalysisRow,
-  type BlameSignal
-} from '../../blame/analysis-rows.ts'
-import type { AttemptFacts } from '../../blame/attempt-rows.ts'
-import { findRow } from '../../blame/blame.ts'
-import type { QuotedErrors } from '../../records/measurement.ts'
-import { cutOffSignal, holdOf, type Analysis } from './analysis.ts'
-import { peerSignal } from './declared/checks.ts'
-import { describeOutputRise, outputSignal, outputSignals } from './error-output.ts'
-import { activitySignal } from './idle-workers.ts'
-import { requestSignalKind } from './signal.ts'
-import type { Members } from './turns.ts'
-import { verifySignal } from './verification.ts'
+/** What a check has found. Only this file knows the names under which findings are stored and shown. */
+import * as json from '../../records/json-format.ts'
+import { sentences } from '../../records/released-sentences.ts'
 
-/** What the caller knows besides its measurements. */
-export interface AnalysisContext
-  extends Pick<AnalysisFacts, 'isHotfix' | 'isRollback'>, Pick<AttemptFacts, 'isWidened'> {
-  /** The release has a release command, which may have changed a database that both versions use. */
-  readonly hasReleaseCommand: boolean
-  readonly canRollBack: boolean
-  /** Whether the members have completed the release's rollout. */
-  readonly isCompleted: boolean
-  /** Whether the node took the release because its app had failed with its group, or at a block height. */
-  readonly isOutageFix: boolean
-  /** The time since the signers last widened the rollout; infinite if they have not. */
-  readonly widenAgeMs: number
-  /** Whether most other nodes that run the old version fail more requests than usual. */
-  readonly failsOnOldNodes: boolean
-  /** The findings that the release's author or its signers have accepted. */
-  readonly accepted: readonly BlameSignal[]
-  /** Whether a `widen` has answered a question about the release. */
-  readonly isAnswered?: boolean
-  /** What the other members say about the release. Without it, the node waits for nobody. */
-  readonly members?: () => Members
-  /** The analysis adds these facts itself. */
-  readonly isOldVersionNoBetter?: boolean
-  readonly isGross?: boolean
-  readonly hasReturnedOnNewRoutes?: boolean
+const names = {
+  errors: 'errors',
+  'new-paths': 'errors on paths that never worked',
+  refusals: '4xx or empty responses',
+  unanswered: 'unanswered requests',
+  output: 'error output',
+  idle: 'worker activity',
+  verify: 'verify',
+  'peer-test': 'peer test',
+  'cut-off': 'cut-off'
+} as const
+
+export type Finding =
+  | { readonly kind: keyof typeof names }
+  | { readonly kind: 'latency'; readonly percentile: number }
+  | { readonly kind: 'metric'; readonly name: string }
+
+export function findingName(finding: Finding): string {
+  if (finding.kind === 'latency') return `p${finding.percentile} latency`
+  return finding.kind === 'metric' ? `metric ${finding.name}` : names[finding.kind]
 }
 
-/** The kind of the regression that an analysis has found. */
-export function blameSignalOf({ signal, outputs: [output] }: Analysis): BlameSignal {
-  if (signal === verifySignal) return 'verify'
-  if (signal === cutOffSignal) return 'cut-off'
-  if (signal === peerSignal) return 'peer-test'
-  if (signal === activitySignal) return 'idle'
-  if (signal === outputSignal) return outputSignals[output?.kind ?? 'errors']
-  if (signal?.startsWith('metric ') === true) return 'metric'
-  return requestSignalKind(signal ?? '')
+/** The name of a later version's finding is read as failed requests. */
+function readFinding(stored: string): Finding {
+  const [, name, percentile] = /^(?:metric (.*)|p(\d+) latency)$/s.exec(stored) ?? []
+  if (name !== undefined) return metricFinding({ name })
+  if (percentile !== undefined) return { kind: 'latency', percentile: Number(percentile) }
+  const kinds = Object.keys(names) as readonly (keyof typeof names)[]
+  return { kind: kinds.find((kind) => names[kind] === stored) ?? 'errors' }
 }
 
-/** The lines behind the regression or the block, if those are about output. */
-export function quotedErrors(analysis: Analysis): QuotedErrors | undefined {
-  const { signal, outputs, question } = analysis
-  if (!(signal ?? holdOf(analysis))?.startsWith(outputSignal)) return undefined
-  const check = signal
-    ? outputs[0]
-    : outputs.find((one) => describeOutputRise(one) === question?.text)
-  if (check === undefined) return { kind: 'errors', from: 'all' }
-  if (check.kind === 'connections') return undefined
-  if (check.kind === 'exceptions') return { kind: 'stackTraces', from: 'main' }
-  const from = check.includesMain ? 'all' : 'workers'
-  return { kind: check.kind === 'words' ? 'errors' : 'definiteErrors', from }
+export const findingFormat = json.converted(json.string, readFinding, findingName)
+
+export function metricFinding({ name }: { readonly name: string }): Finding {
+  return { kind: 'metric', name }
 }
 
-/** Where a check has made its finding. */
-export type Observation =
-  | ({ readonly of: 'new-version' } & Pick<AnalysisFacts, 'symptom'>)
-  /** On the new version, which the node has kept since the finding. */
-  | ({ readonly of: 'kept-version' } & Pick<AnalysisFacts, 'symptom'>)
-  /** On the new version, while a replaced worker still runs. */
-  | { readonly of: 'beside-old-worker' }
-  /** On the new version, and on other nodes that still run the old version. */
-  | { readonly of: 'old-nodes-too' }
-  /** In a follower's declared readings, which it cannot compare with those of members. */
-  | { readonly of: 'follower' }
-
-/** The row of the table of blame that decides about a finding. */
-export function blameFor(
-  signal: BlameSignal,
-  seen: Observation,
-  context: AnalysisContext
-): AnalysisRow {
-  return findRow(analysisRows, analysisFacts(signal, seen, context))
+export function isSameFinding(a: Finding, b: Finding | null | undefined): boolean {
+  return a.kind === b?.kind && findingName(a) === findingName(b)
 }
 
-function analysisFacts(
-  signal: BlameSignal,
-  seen: Observation,
-  context: AnalysisContext
-): AnalysisFacts {
-  const { canRollBack, isCompleted, accepted, isHotfix, isRollback } = context
-  const untested = canRollBack && seen.of !== 'kept-version' ? 'untested' : 'untestable'
-  return {
-    signal,
-    oldVersion: seen.of === 'old-nodes-too' ? 'fails' : untested,
-    symptom: 'symptom' in seen ? seen.symptom : 'present',
-    isOldVersionNoBetter: context.isOldVersionNoBetter === true,
-    isGross: context.isGross === true,
-    hasReturnedOnNewRoutes: context.hasReturnedOnNewRoutes === true,
-    isHotfix,
-    isRollback,
-    isUnconfirmedOnFollower: seen.of === 'follower' && isCompleted,
-    hasOldWorker: seen.of === 'beside-old-worker',
-    isWaived: accepted.includes(signal)
-  }
-}
-
-/** A simulation asks the same in every window. */
-const knownActions = memoize(
-  (_context: AnalysisContext) => new Map<BlameSignal, AnalysisRow['action']>()
-)
-
-/** What the node would do about a lasting finding of this kind. */
-export function lastingAction(
-  signal: BlameSignal,
-  context: AnalysisContext
-): AnalysisRow['action'] {
-  const known = knownActions(context)
-  const action =
-    known.get(signal) ?? blameFor(signal, { of: 'new-version', symptom: 'lasting' }, context).action
-  known.set(signal, action)
-  return action
-}
-
-/** Whether a finding of this kind would have no effect, so that its check can end. */
-export function isIgnored(signal: BlameSignal, context: AnalysisContext): boolean {
-  return lastingAction(signal, context) === 'continue'
-}
-
-/** Whether the node rolls back now, to test the old version. */
-export function goesBack(analysis: Analysis, context: AnalysisContext): boolean {
-  if (analysis.state !== 'regressed' || analysis.question !== null) return false
-  return lastingAction(blameSignalOf(analysis), context) === 'test-previous'
+/** `subject` is usually the name of a finding. */
+export function describeRegression(subject: string, figures?: string | null): string {
+  return `${sentences.regression}${subject}${figures ? ` (${figures})` : ''}`
 }

@@ -4,8 +4,8 @@
  */
 import { MINUTE } from '../../base/units.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
-import type { Activities } from './activity.ts'
-import { hasPassed, holdOf, type Analysis, type Precedent } from './analysis.ts'
+import type { Activities } from './checks/processes/activity.ts'
+import { hasPassed, type Analysis, type Precedent } from './analysis.ts'
 import {
   baselineOf,
   blockMs,
@@ -15,13 +15,15 @@ import {
   surveyOf,
   type History
 } from './baseline.ts'
-import { beginOutputChecks, exceedsLimit, outputSignal } from './error-output.ts'
-import { isMeasurable } from './measuring.ts'
-import { beginResourceCheck, type Usage } from './resources.ts'
+import { printsMore } from './checks/processes/error-output.ts'
+import { isMeasurable } from './checks/requests/measuring.ts'
 import type { Sample } from './sample.ts'
 import { isBeyondLimit, isClearlyBeyond } from './sequential-test.ts'
-import { minBadRequests, type Signal } from './signal.ts'
-import { signalsFor } from './signals.ts'
+import { minBadRequests, type Signal } from './checks/requests/signal.ts'
+import { signalsFor } from './checks/requests/signals.ts'
+import { holdOf } from './checks/list.ts'
+import { hasEnoughUsage, type Usage } from './usage.ts'
+import { findingName, type Finding } from './finding.ts'
 
 export interface Histories {
   readonly history: History
@@ -141,7 +143,9 @@ export function comparedHistories(
   const hasRequests = ({ history }: Histories): boolean =>
     isMeasurable(baselineOf(history, previous), settings)
   const isTooShort = kept.history.length === 0 || (hasRequests(record) && !hasRequests(kept))
-  const { usage, activities } = beginResourceCheck(kept.usage, previous, settings) ? kept : record
+  const { usage, activities } = hasEnoughUsage(samplesOf(kept.usage, previous), settings)
+    ? kept
+    : record
   return { history: (isTooShort ? record : kept).history, usage, activities }
 }
 
@@ -160,30 +164,24 @@ function hasBegunToFail(
   return failsRequests || printsMore(samplesOf(kept.usage, previous), blocks, driftFactor)
 }
 
-/** The signals in which the old version was already worse than usual when the release began. */
+/** The respects in which the old version was already worse than usual when the release began. */
 export function earlierFaultsOf(
   { history, usage }: Histories,
   previous: string,
   settings: AnalysisSettings
-): readonly string[] {
+): readonly Finding[] {
   const parts = history.filter(({ release }) => release === previous).flatMap(partsOf)
   const last = latestOf(parts, minRequests)
-  const names = signalsFor(surveyOf(history, previous).usual, settings)
+  const worse = signalsFor(surveyOf(history, previous).usual, settings)
     .filter((signal) => isWorse(signal, last))
-    .map(({ name }) => name)
+    .map(({ finding }) => [findingName(finding), finding] as const)
   const blocks = samplesOf(usage, previous)
   const isPrinting = printsMore(blocks.slice(0, -1), blocks.slice(-1))
-  return [...new Set(names), ...(isPrinting ? [outputSignal] : [])]
+  return [...new Map(worse).values(), ...(isPrinting ? [{ kind: 'output' } as const] : [])]
 }
 
 function isWorse(signal: Signal, sample: Sample): boolean {
   const observed = signal.observe(sample)
   if (signal.duringWarmUp === 'all') return isBeyondLimit(observed)
   return observed.bad >= minBadRequests && isClearlyBeyond(observed)
-}
-
-export function printsMore(usual: readonly Usage[], blocks: readonly Usage[], factor = 1): boolean {
-  return [true, false]
-    .flatMap((includesMain) => beginOutputChecks(usual, includesMain))
-    .some((check) => blocks.some((block) => exceedsLimit(check, block, factor)))
 }

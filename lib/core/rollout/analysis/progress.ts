@@ -1,4 +1,4 @@
-/** Says what an analysis is waiting for. No decision depends on it. */
+/** Says what an analysis is waiting for, and whether the version looks worse meanwhile. No decision depends on it. */
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { AwaitedEvidence, AwaitedKind } from '../../records/node-pace.ts'
 import {
@@ -7,20 +7,25 @@ import {
   nextResult,
   type AnalysisSettings
 } from '../plan/analysis-settings.ts'
-import type { Analysis } from './analysis.ts'
+import { awaitsVerification, isVerified, type Analysis } from './analysis.ts'
 import type { History } from './baseline.ts'
-import { awaitsPeers, awaitsReadings } from './declared/checks.ts'
-import { isPastUsualWarmUp, suspectedSignal } from './doubt.ts'
+import { awaitsPeers, awaitsReadings } from './checks/declared/checks.ts'
 import {
   earlyResultsOf,
   isCheckingWorkers,
   isRising,
   leftToOutlastMs,
   mayEndUnmeasured
-} from './early-result.ts'
-import { isFailingGrossly } from './gross-failure.ts'
+} from './checks/requests/measuring.ts'
+import { isFailingGrossly } from './checks/requests/gross-failure.ts'
 import { userOutcomes } from './routes.ts'
-import { awaitsVerification, isVerified } from './verification.ts'
+import type { Diagnosis } from '../../records/diagnosis.ts'
+import type { Attempt } from './driver.ts'
+import { worstRoute } from './checks/requests/words.ts'
+import { isClearlyBeyond } from './sequential-test.ts'
+import { minBadRequests, type Signal } from './checks/requests/signal.ts'
+import { overall, signalsOf } from './checks/requests/signals.ts'
+import { isSameFinding } from './finding.ts'
 
 const recentMs = 10 * MINUTE
 /** Half the time between two readings. A block is dated at its first, which counts earlier requests. */
@@ -78,4 +83,55 @@ export function awaitedEvidence(
   const isCounting = requests < needed && !(looksWorse && warmedUpMs === null)
   const kind: AwaitedKind = isCounting ? 'requests' : looksWorse ? 'warm-up' : 'time'
   return { kind, requests, needed, leftMs: Math.round(next.leftMs) }
+}
+
+/** Within so many windows after the usual warm-up, the analysis has checked the old version again. */
+const recheckWindows = 3.5
+
+/** The first signal that is clearly beyond its limit in this attempt so far, warm-up included. */
+function suspectedSignal(analysis: Analysis, settings: AnalysisSettings): Signal | null {
+  if (analysis.state !== 'measuring') return null
+  const isWorse = (signal: Signal): boolean => {
+    const observed = overall(signal, analysis)
+    return observed.bad >= minBadRequests && isClearlyBeyond(observed)
+  }
+  return signalsOf(analysis, settings).find(isWorse) ?? null
+}
+
+/** Whether the time in which any version may be slow has passed. Timers are not exact. */
+function isPastUsualWarmUp(
+  { elapsedMs }: Analysis,
+  { minWarmUpMs, windowMs }: AnalysisSettings
+): boolean {
+  return elapsedMs > minWarmUpMs + 1.5 * windowMs
+}
+
+/**
+ * Whether the old version has been as slow as the release since the rollback. The analysis waits for
+ * minutes before it concludes that, since the old version may be warming up.
+ */
+export function looksWorseAfterRollback(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { state, elapsedMs, control, finding, route } = analysis
+  if (
+    state !== 'verifying' ||
+    elapsedMs <= settings.minWarmUpMs + recheckWindows * settings.windowMs
+  )
+    return false
+  const signal = signalsOf(analysis, settings).find(
+    (one) => isSameFinding(one.finding, finding) && one.route === route
+  )
+  const observed = signal?.observe(control)
+  return observed !== undefined && observed.bad >= minBadRequests && isClearlyBeyond(observed)
+}
+
+/** The route behind the attempt's finding or doubt. Without `settings`, nothing is doubted. */
+export function describeComparison(
+  { release, analysis }: Attempt,
+  settings: AnalysisSettings | null
+): Diagnosis['compared'] {
+  const suspected =
+    settings && isPastUsualWarmUp(analysis, settings) ? suspectedSignal(analysis, settings) : null
+  const route = worstRoute(analysis, suspected ?? analysis)
+  if (route === null && suspected === null) return null
+  return { release: release.slice(0, 8), isInDoubt: suspected !== null, route }
 }

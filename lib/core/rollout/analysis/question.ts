@@ -1,32 +1,9 @@
 /** A regression in spite of which the node keeps the release, blocks the rollout and asks the signers. */
-import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
-import { endedChecks, enter, type Analysis } from './analysis.ts'
-import { allRoutes, isOnNewRoutes } from './failure-scopes.ts'
-import { blameFor, blameSignalOf, lastingAction, type AnalysisContext } from './finding.ts'
-import { isOldVersionNoBetter, wasWorse } from './replaced-version.ts'
-import { analysisView } from './view.ts'
-
-/** The context in which the table of blame is asked about this analysis. */
-export function withOldVersion(
-  context: AnalysisContext,
-  analysis: Analysis,
-  settings: AnalysisSettings
-): AnalysisContext {
-  const facts = {
-    isOldVersionNoBetter: isOldVersionNoBetter(analysis, settings),
-    isGross: Boolean(analysis.gross?.found),
-    hasReturnedOnNewRoutes: hasReturnedOnNewRoutes(analysis)
-  }
-  return Object.values(facts).includes(true) ? { ...context, ...facts } : context
-}
-
-function hasReturnedOnNewRoutes(analysis: Analysis): boolean {
-  const { signal, confirmations, repeats, baseline, gross } = analysis
-  if (signal !== 'errors' || confirmations === 0 || repeats?.wasOnOldRoutes !== false) return false
-  // A quiet app's few requests do not show which routes are new.
-  if (gross?.found?.scope === allRoutes && baseline.requests < minRequests) return false
-  return isOnNewRoutes(analysis, [baseline])
-}
+import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import { enter, type Analysis } from './analysis.ts'
+import { blameFor, blameSignalOf, lastingAction, type AnalysisContext } from './blame.ts'
+import { wasWorse, withOldVersion } from './replaced-version.ts'
+import { describeFinding, endChecks } from './checks/list.ts'
 
 /** Call it after each step of an analysis, which has led from `before` to `analysis`. */
 export function followQuestion(
@@ -53,7 +30,7 @@ export function followQuestion(
   if (context.isAnswered === true)
     return accept(analysis, blameFor(signal, seen, { ...context, accepted: [signal] }).name)
   const limitMs = lastingAction(signal, context) === 'ask' ? null : settings.periodMs
-  const text = `${analysisView('', analysis).finding}, ${reasonOf(analysis, context)}`
+  const text = `${describeFinding(analysis)}, ${reasonOf(analysis, context)}`
   return { ...analysis, decidedBy: name, question: { text, isGuess: true, ageMs, limitMs } }
 }
 
@@ -72,7 +49,6 @@ function reasonOf({ replaced }: Analysis, context: AnalysisContext): string {
 
 /** Nothing is watched afterwards, since every check would find the accepted regression again. */
 function accept(analysis: Analysis, decidedBy: string): Analysis {
-  const checks = { ...endedChecks, declared: null, verification: null, gross: null }
-  const ended = { ...checks, signal: null, route: null }
-  return { ...enter(analysis, 'passed'), ...ended, decidedBy }
+  const ended = { declared: null, verification: null, finding: null, route: null }
+  return { ...enter(endChecks(analysis), 'passed'), ...ended, decidedBy }
 }

@@ -4,14 +4,12 @@ import { unmatchedRoute } from '../../records/measurement.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis, ReplacedVersion } from './analysis.ts'
 import { latestOf, partsOf, samplesOf, type History } from './baseline.ts'
-import { outputSignal } from './error-output.ts'
-import { printsMore, type Histories, type KeptBaseline } from './kept-baseline.ts'
-import { compareWithBaseline } from './measuring.ts'
-import { allRequests, isUserRoute, lostOf, sumRoutes, tallyOf } from './routes.ts'
+import { printsMore } from './checks/processes/error-output.ts'
+import { compareWithBaseline } from './checks/requests/measuring.ts'
+import { isUserRoute, lostOf, sumRoutes, tallyOf } from './routes.ts'
 import { emptyRoute, requestsOf, routeMsOf, type Sample } from './sample.ts'
 import { isBeyondLimit } from './sequential-test.ts'
-import { requestSignalKind } from './signal.ts'
-import { regressedSignal } from './split.ts'
+import { regressedSignal } from './checks/requests/signals.ts'
 import { survey } from './survey.ts'
 import {
   addTallies,
@@ -22,6 +20,9 @@ import {
   outageShare,
   type Tally
 } from './usual.ts'
+import { allRoutes, isOnNewRoutes } from './checks/requests/failure-scopes.ts'
+import type { AnalysisContext } from './blame.ts'
+import type { Usage } from './usage.ts'
 
 /** Staying is the safer error, so a small difference is enough. */
 const worseLimits = { factor: 1.25, evidence: 3 }
@@ -34,10 +35,10 @@ const variation = { factor: 4, share: 0.1 }
 
 /** Undefined if `previous` is proven and in no incident, so that the baseline says it all. */
 export function replacedVersion(
-  { history, usage }: Histories,
+  { history, usage }: { readonly history: History; readonly usage: History<Usage> },
   previous: string,
   { before, usual }: Pick<ReplacedVersion, 'before' | 'usual'>,
-  proven: KeptBaseline | null
+  proven: { readonly previous: string; readonly usage: History<Usage> } | null
 ): ReplacedVersion | undefined {
   const known = { before, usual, since: noTally, drop: noTally }
   if (proven !== null) {
@@ -69,16 +70,13 @@ function hasIncident(history: History, previous: string, before: Sample): boolea
   const parts = [...others, ...own].flatMap((block) => [block.calm ?? [], partsOf(block)].flat())
   const latest = latestOf(parts, latestRequests)
   const { risen, present, usual } = survey(parts)
-  const failing = [...risen].filter(
-    (name) => name === allRequests || (isUserRoute(name) && tallyOf(latest, name).failed > 0)
-  )
+  const failing = [...risen].filter((name) => isUserRoute(name) && tallyOf(latest, name).failed > 0)
   return [failing, ...failing.map((name) => [name])].some((names) =>
     exceedsVariation(tallyOfRoutes(present, names), tallyOfRoutes(usual, names))
   )
 }
 
 function tallyOfRoutes(sample: Sample, names: readonly string[]): Tally {
-  if (names.includes(allRequests)) return { failed: sample.errors, requests: sample.requests }
   return names.reduce((sum, name) => addTallies(sum, tallyOf(sample, name)), noTally)
 }
 
@@ -90,7 +88,6 @@ function exceedsVariation({ failed, requests }: Tally, usual: Tally): boolean {
 
 /** The requests that failed for clients, over the time that all routes cover. */
 function lostTally(sample: Sample, isProven: boolean): Tally {
-  if (sample.routes.size === 0) return { failed: sample.errors, requests: sample.requests }
   const names = [...sample.routes.keys()].filter(
     (one) => one === unmatchedRoute || isUserRoute(one)
   )
@@ -144,21 +141,44 @@ export function wasWorse({ before, since, isProven }: ReplacedVersion): boolean 
 }
 
 /** A release that answers 404 has no server errors, so its 4xx counts once that is the regression. */
-function hasLostMorePages({ signal, canary }: Analysis, { before }: ReplacedVersion): boolean {
-  if (signal === null || requestSignalKind(signal) !== 'refusals') return false
+function hasLostMorePages({ finding, canary }: Analysis, { before }: ReplacedVersion): boolean {
+  if (finding?.kind !== 'refusals') return false
   return !isAbove(lostTally(before, false), lostTally(canary, false), worseLimits)
 }
 
 /** Whether a rollback would do harm, or may do so because an unproven release had the same finding. */
-export function isOldVersionNoBetter(analysis: Analysis, settings: AnalysisSettings): boolean {
+function isOldVersionNoBetter(analysis: Analysis, settings: AnalysisSettings): boolean {
   const { replaced } = analysis
   if (replaced === undefined) return false
   if (wasWorse(replaced)) return !hasLostMorePages(analysis, replaced)
   const { before, since, isProven } = replaced
   if (isProven || isAbove(since, lostTally(before, isProven))) return false
-  if (analysis.signal === outputSignal) return replaced.hasPrintedMore
+  if (analysis.finding?.kind === 'output') return replaced.hasPrintedMore
   const signal = regressedSignal(analysis, settings)
   // Failed requests were compared above. A release that fails as many is halted, which ends both.
   if (signal === null || signal.duringWarmUp === 'gross') return false
   return isBeyondLimit(signal.observe(before))
+}
+
+/** The context in which the table of blame is asked about this analysis. */
+export function withOldVersion(
+  context: AnalysisContext,
+  analysis: Analysis,
+  settings: AnalysisSettings
+): AnalysisContext {
+  const facts = {
+    isOldVersionNoBetter: isOldVersionNoBetter(analysis, settings),
+    isGross: Boolean(analysis.gross?.found),
+    hasReturnedOnNewRoutes: hasReturnedOnNewRoutes(analysis)
+  }
+  return Object.values(facts).includes(true) ? { ...context, ...facts } : context
+}
+
+function hasReturnedOnNewRoutes(analysis: Analysis): boolean {
+  const { finding, confirmations, repeats, baseline, gross } = analysis
+  if (finding?.kind !== 'errors' || confirmations === 0 || repeats?.wasOnOldRoutes !== false)
+    return false
+  // A quiet app's few requests do not show which routes are new.
+  if (gross?.found?.scope === allRoutes && baseline.requests < minRequests) return false
+  return isOnNewRoutes(analysis, [baseline])
 }

@@ -4,11 +4,6 @@ import { addRouteCounts, emptyRoute, requestsOf, routeMsOf, type Sample } from '
 import { minRequests } from '../plan/analysis-settings.ts'
 import { addTallies, noTally, type Tally } from './usual.ts'
 
-export type Routes = Sample['routes']
-
-/** Stands for all requests of a sample that has no routes. */
-export const allRequests = 'all requests'
-
 /** The usual paths of health checks and metrics. Others are still judged apart, as routes. */
 const probePath =
   /\/_*(health[_-]?(z|check)?|readyz?|readiness|livez?|liveness)\/?$|^\S+ \/(up|ping|status|metrics)$|\/grpc\.health\./i
@@ -39,18 +34,6 @@ export function hasWorked(route: RouteCounts): boolean {
   return 2 * route.successes > requestsOf(route)
 }
 
-/** Whether enough of a baseline was counted by route. */
-export function hasRoutes({ routes, requests }: Sample): boolean {
-  let counted = 0
-  for (const route of routes.values()) counted += requestsOf(route)
-  return counted > 0 && counted >= Math.min(requests, minRequests)
-}
-
-export function asOneRoute({ requests, errors, latency }: Sample): Routes {
-  const counts = { ...emptyRoute, successes: requests - errors, failures: errors, latency }
-  return new Map([[allRequests, counts]])
-}
-
 export function sumRoutes(routes: Iterable<RouteCounts>): RouteCounts {
   let sum = emptyRoute
   for (const route of routes) sum = addRouteCounts(sum, route)
@@ -59,7 +42,6 @@ export function sumRoutes(routes: Iterable<RouteCounts>): RouteCounts {
 
 /** The requests of users that succeeded and that did not. */
 export function userOutcomes(sample: Sample): { readonly good: number; readonly bad: number } {
-  if (sample.routes.size === 0) return { good: sample.requests - sample.errors, bad: sample.errors }
   let [good, bad] = [0, 0]
   for (const [name, route] of sample.routes) {
     if (!isUserRoute(name)) continue
@@ -94,7 +76,6 @@ export function tallyOf(sample: Sample, name: string): Tally {
 
 /** The same for all routes of users together. */
 export function userTally(sample: Sample): Tally {
-  if (sample.routes.size === 0) return { failed: sample.errors, requests: sample.requests }
   let sum = noTally
   for (const name of sample.routes.keys())
     if (isUserRoute(name)) sum = addTallies(sum, tallyOf(sample, name))
@@ -106,4 +87,8 @@ export function wasBroken(sample: Sample): boolean {
   const { good, bad } = userOutcomes(sample)
   const unserved = bad + (sample.routes.get(unmatchedRoute)?.refusals ?? 0)
   return good < minRequests && unserved >= minRequests && unserved > good
+}
+
+export function hasRoutes({ routes }: Sample): boolean {
+  return requestsOf(sumRoutes(routes.values())) > 0
 }

@@ -2,6 +2,7 @@ import { combineGrpcCounts } from '../../records/grpc-status.ts'
 import {
   failingPathsMax,
   maxRoutes,
+  latencyBuckets,
   type AppMeasurement,
   type FailingPaths,
   type MetricTotals,
@@ -9,16 +10,16 @@ import {
   type RouteCounts
 } from '../../records/measurement.ts'
 import { addHistograms, countFrom, histogramBetween, type Histogram } from './histogram.ts'
+import * as json from '../../records/json-format.ts'
 
 /** What one version did during some time. */
 export interface Sample {
   readonly requests: number
   /** 5xx responses and resets. */
   readonly errors: number
-  /** Of all responses. It is judged only if the baseline has no routes. */
+  /** Of all responses. Only that of the routes is judged. */
   readonly latency: Histogram
   readonly metrics: ReadonlyMap<string, MetricTotals>
-  /** Empty if the launcher, or the daemon that stored the sample, is older than 0.3.0. */
   readonly routes: ReadonlyMap<string, RouteCounts>
   /** The time during which the routes were counted. */
   readonly durationMs: number
@@ -162,17 +163,11 @@ export function sampleBetween(
       .filter(([, { count, sumOfSquares }]) => count > 0 && Number.isFinite(sumOfSquares))
   )
   const latency = histogramBetween(before?.http?.latency ?? [], after.http?.latency ?? [])
-  if (after.routes !== undefined) {
-    const routes = routesBetween(before?.routes ?? {}, after.routes)
-    const all = [...routes.values()].reduce(addRouteCounts, emptyRoute)
-    const totals = { requests: Math.max(requestsOf(all), all.failures), errors: all.failures }
-    return { ...totals, latency: after.http ? latency : all.latency, metrics, routes, durationMs }
-  }
-  const increase = (key: 'requests' | 'serverErrors' | 'resets'): number =>
-    Math.max(0, (after.http?.[key] ?? 0) - (before?.http?.[key] ?? 0))
-  const requests = increase('requests')
-  const errors = Math.min(requests, increase('serverErrors') + increase('resets'))
-  return { ...emptySample, requests, errors, latency, metrics }
+  if (after.routes === undefined) return { ...emptySample, metrics }
+  const routes = routesBetween(before?.routes ?? {}, after.routes)
+  const all = [...routes.values()].reduce(addRouteCounts, emptyRoute)
+  const totals = { requests: Math.max(requestsOf(all), all.failures), errors: all.failures }
+  return { ...totals, latency: after.http ? latency : all.latency, metrics, routes, durationMs }
 }
 
 type RouteTotals = NonNullable<Counters['routes']>
@@ -201,3 +196,58 @@ function routesBetween(before: RouteTotals, after: RouteTotals): Sample['routes'
   }
   return routes
 }
+
+const totalsFormat = json.struct({ count: json.count, sum: json.number, sumOfSquares: json.number })
+
+/** The number of leading zeros, then the remaining counts. */
+const shortHistogram = json.converted(
+  json.array(json.count),
+  ([zeros = 0, ...counts]): Histogram => [
+    ...Array.from({ length: Math.min(zeros, latencyBuckets) }, () => 0),
+    ...counts
+  ],
+  (counts) => {
+    const zeros = Math.max(
+      0,
+      counts.findIndex((count) => count > 0)
+    )
+    return [zeros, ...counts.slice(zeros)]
+  }
+)
+
+const routeFormat = json.object<RouteCounts>({
+  successes: ['ok', json.count],
+  failures: ['failed', json.count],
+  refusals: ['refused', json.count],
+  unanswered: ['unanswered', json.count],
+  late: ['late', json.count],
+  broken: ['broken', json.optional(json.count)],
+  latency: ['latency', shortHistogram],
+  grpc: ['grpc', json.optional(json.record(json.count))],
+  paths: [
+    'paths',
+    json.optional(json.record(json.struct({ failures: json.count, refusals: json.count })))
+  ]
+})
+
+const storedSample = json.object<Sample>({
+  requests: ['requests', json.count],
+  errors: ['errors', json.count],
+  latency: ['latency', json.array(json.count)],
+  metrics: ['metrics', json.map(totalsFormat)],
+  routes: ['routes', json.withDefault(json.map(routeFormat), new Map())],
+  durationMs: ['durationMs', json.withDefault(json.number, 0)],
+  routeMs: ['routeMs', json.optional(json.map(json.number))]
+})
+
+/** A sample from before routes were counted gets one route for all of its requests. */
+export const sampleFormat = json.converted(
+  storedSample,
+  (sample): Sample => {
+    const { requests, errors, latency, routes } = sample
+    if (routes.size > 0 || requests === 0) return sample
+    const counts = { ...emptyRoute, successes: requests - errors, failures: errors, latency }
+    return { ...sample, routes: new Map([['all requests', counts]]) }
+  },
+  (sample) => sample
+)

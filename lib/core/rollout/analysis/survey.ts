@@ -4,7 +4,6 @@ import { unmatchedRoute, type RouteCounts } from '../../records/measurement.ts'
 import { minRequests } from '../plan/analysis-settings.ts'
 import { quantileMs } from './histogram.ts'
 import {
-  allRequests,
   failsAfterAnswering,
   hasRoutes,
   isUserRoute,
@@ -55,9 +54,7 @@ export function survey(parts: readonly Sample[]): Survey {
     return requests >= minRequests ? latest : usualParts(division)
   }
   const calm = overall === null && slow.length === 0 ? whole : sum(usualParts(overall))
-  const divisions = hasRoutes(whole)
-    ? divideRoutes(parts, whole, overall)
-    : new Map([[allRequests, overall]])
+  const divisions = divideRoutes(parts, whole, overall)
   const risen = new Set(
     [...divisions].flatMap(([name, one]) => ((one?.incidentFrom ?? null) === null ? [] : name))
   )
@@ -68,9 +65,7 @@ export function survey(parts: readonly Sample[]): Survey {
       .map((entry) =>
         partsOf === presentParts && risen.has(entry[0]) ? withHangsAsErrors(entry) : entry
       )
-    const selected = divisions.has(allRequests)
-      ? { ...sum(partsOf(overall)), metrics: calm.metrics }
-      : withRoutes({ ...calm, routes: new Map() }, entries)
+    const selected = withRoutes({ ...calm, routes: new Map() }, entries)
     return selected.requests >= minRequests ? selected : whole
   }
   const usual = select(usualParts)

@@ -3,8 +3,8 @@ import { MINUTE } from '../../base/units.ts'
 import { findRow } from '../../blame/blame.ts'
 import { turnRows, type TurnFacts, type TurnRow } from '../../blame/turn-rows.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
-import { cutOffSignal, hasPassed, type Analysis } from './analysis.ts'
-import { isFailingGrossly } from './gross-failure.ts'
+import { hasPassed, type Analysis } from './analysis.ts'
+import { isFailingGrossly } from './checks/requests/gross-failure.ts'
 
 /**
  * - `failing`: a gross failure may have begun, or the node asks the signers about one.
@@ -91,7 +91,7 @@ function stepInTest(
 ): Step | null {
   const { state, confirmations, attempt, waitedMs, question, ageMs } = analysis
   // A node without peers takes no turns, and its test says nothing about their symptoms.
-  if (analysis.signal === cutOffSignal) return null
+  if (analysis.finding?.kind === 'cut-off') return null
   const isFailing = isFailingGrossly(analysis, settings)
   if (waitedMs !== null && (state === 'measuring' || hasPassed(analysis))) return 'waiting'
   if (hasPassed(analysis)) {

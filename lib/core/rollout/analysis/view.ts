@@ -1,31 +1,20 @@
 /** Describes a canary analysis for `status` and `why`. */
 import { formatDuration } from '../../base/quantities.ts'
-import { unmatchedRoute, type RouteCounts } from '../../records/measurement.ts'
-import {
-  asksAboutRegression,
-  cutOffSignal,
-  holdOf,
-  type Analysis,
-  type BlockingFinding,
-  type Verification
-} from './analysis.ts'
+import { asksAboutRegression, type Analysis, type BlockingFinding } from './analysis.ts'
 import { comparesRequests } from './coverage.ts'
-import { peerSignal } from './declared/checks.ts'
-import { declaredGaps, declaredNotes } from './declared/text.ts'
-import { describeOutput, outputSignal } from './error-output.ts'
-import { describeSignal } from './grpc-finding.ts'
+import { declaredGaps } from './checks/declared/text.ts'
+import { describeOutputRise } from './checks/processes/error-output.ts'
+import { describeChange } from './checks/requests/words.ts'
 import { quantileMs } from './histogram.ts'
-import { activitySignal, describeIdle, isIdlenessUndecided } from './idle-workers.ts'
-import { referenceOf } from './measuring.ts'
-import { figure } from './resources.ts'
-import { isUserRoute, sumRoutes, tallyOf, userOutcomes, wasBroken } from './routes.ts'
-import { emptyRoute, requestsOf, type Sample } from './sample.ts'
-import { newPathSignal } from './signal.ts'
+import { isIdlenessUndecided } from './checks/processes/idle-workers.ts'
+import { referenceOf } from './checks/requests/measuring.ts'
+import { sumRoutes, userOutcomes, wasBroken } from './routes.ts'
+import type { Sample } from './sample.ts'
 import { minRequests } from '../plan/analysis-settings.ts'
 import type { AnalysisState, AnalysisView, VersionRates } from './types.ts'
-import { describeVerification, verifySignal } from './verification.ts'
-import { sentences } from '../../records/released-sentences.ts'
-import type { FindingKind } from '../../records/status-reason.ts'
+import { holdOf, checks, describeFinding, regressionsOf } from './checks/list.ts'
+import { findingName } from './finding.ts'
+import type { QuotedErrors } from '../../records/measurement.ts'
 
 /** `unmeasured` explains why requests cannot be counted, if that is known. */
 export function analysisView(
@@ -33,49 +22,37 @@ export function analysisView(
   analysis: Analysis,
   unmeasured: string | null = null
 ): AnalysisView {
-  const { method, attempt, signal, route, verification, declared, decidedBy } = analysis
+  const { method, attempt, finding, route, verification, declared, decidedBy } = analysis
   // Readers take `regressed` for a node that rolls back, or cannot.
   const isAsking = asksAboutRegression(analysis)
   const state = isAsking ? 'measuring' : analysis.state
-  const failed = signal === verifySignal ? verification : null
   const hold = holdOf(analysis)
   const before = ratesOf(referenceOf(analysis))
   const after = ratesOf(analysis.canary)
-  const figures = declared?.finding ? ` (${declared.finding})` : findingOf(analysis)
-  const isNewPath = signal === newPathSignal && route !== null
-  const shown = isNewPath ? 'errors' : (signal ?? 'traffic')
-  const name = describeSignal(shown, route, referenceOf(analysis), analysis.canary)
-  const regression = (where: string): string =>
-    signal === cutOffSignal
-      ? 'loss of all peers'
-      : `${sentences.regression}${name}${route === null ? '' : ` on ${where}`}${figures}`
-  const gaps = signal === null ? declaredGaps(declared).join(', ') : ''
+  const { describeState, kindOf } = regressionsOf(analysis)
+  const gaps = finding === null ? declaredGaps(declared).join(', ') : ''
   const cause = state === 'not-measured' ? gaps || (unmeasured ?? lackOfData(analysis)) : null
-  const summary = failed
-    ? verifyText(analysis, failed)
-    : stateText(analysis, regression(route ?? ''), cause)
+  const summary = describeState?.(analysis) ?? stateText(analysis, cause)
   const text = [
     isAsking ? `blocks the rollout${route === null ? '' : ` because of ${route}`}` : summary,
-    ...(signal === null && verification ? [verifyNotes[verification.result]] : []),
-    ...(signal === null && typeof analysis.cutOff?.lostMs === 'number' ? [cutOffNote] : []),
-    ...(signal === null ? declaredNotes(declared) : []),
+    ...(finding === null ? checks.flatMap(({ notes }) => notes?.(analysis) ?? []) : []),
     ...(gaps === '' || gaps === cause ? [] : [gaps]),
     ...(hold === null ? [] : [analysis.question ? describeQuestion(analysis.question) : hold]),
     ...comparisons(before, after)
   ].join('; ')
-  const finding = signal && (failed ? describeVerification(failed) : regression('one route'))
+  const signal = finding && findingName(finding)
   const verify = verification && { verify: verification.result }
   const details = {
     route,
-    finding,
-    ...(signal !== null && { findingKind: findingKindOf(signal, failed) }),
+    finding: describeFinding(analysis),
+    ...(finding !== null && { findingKind: kindOf?.(analysis) ?? 'measurement' }),
     hold,
     unmeasured: cause,
     watching: analysis.watchMs > 0,
     coverage: { ...analysis.coverage, requests: comparesRequests(analysis) },
     ...verify,
     ...(declared?.peers && {
-      peerTest: signal === peerSignal ? ('failed' as const) : declared.peers.state
+      peerTest: finding?.kind === 'peer-test' ? ('failed' as const) : declared.peers.state
     }),
     ...(gaps !== '' && { gaps }),
     ...(decidedBy !== undefined && { decidedBy }),
@@ -85,18 +62,14 @@ export function analysisView(
   return { release, state, method, attempt, signal, ...details, old: before, new: after, text }
 }
 
-function findingKindOf(signal: string, failed: Verification | null): FindingKind {
-  if (failed) return failed.isAmbiguous ? 'ambiguous-test' : 'test'
-  return signal === outputSignal || signal === activitySignal ? 'output' : 'measurement'
-}
-
 /** The finding, and what the node does if nobody answers. */
 export function describeQuestion({ text, limitMs }: BlockingFinding): string {
   if (limitMs === null) return text
   return `${text}; the node goes back if this lasts ${formatDuration(limitMs)} without an answer`
 }
 
-function stateText(analysis: Analysis, regression: string, unmeasured: string | null): string {
+function stateText(analysis: Analysis, unmeasured: string | null): string {
+  const regression = describeFinding(analysis, analysis.route ?? '')
   const { state, method, attempt, confirmations, waitedMs, decidedBy } = analysis
   const symptom = analysis.gross?.isWaiting === true ? 'requests fail' : 'a reading is worse'
   if (waitedMs !== null)
@@ -112,30 +85,9 @@ function stateText(analysis: Analysis, regression: string, unmeasured: string | 
     passed: passedText(analysis),
     'not-measured': `not measured: ${unmeasured ?? ''}`,
     failed: `failed: ${['lasting ', ''][confirmations] ?? 'repeated '}${regression}`,
-    inconclusive: `${analysis.signal === cutOffSignal ? 'failed on this node' : 'inconclusive'} after ${attempt} attempts: ${regression}`
+    inconclusive: `inconclusive after ${attempt} attempts: ${regression}`
   }
   return texts[state]
-}
-
-const cutOffNote = 'all peers are lost, and the node tests the previous version if none returns'
-
-const verifyNotes = {
-  pending: 'waiting for verify.run',
-  passed: 'verify.run passed',
-  failed: 'verify.run failed'
-} as const
-
-/** The state after a failure of the `verify` command. */
-function verifyText({ state, attempt, confirmations }: Analysis, failed: Verification): string {
-  const finding = describeVerification(failed)
-  const texts: Partial<Record<AnalysisState, string>> = {
-    verifying: `rolled back after ${finding}, checking the old version`,
-    outage: `both versions fail, waiting for recovery: ${finding}`,
-    retrying: `rolled back, and will try again: ${finding}`,
-    failed: `failed${confirmations > 0 || failed.isAmbiguous ? ` in ${attempt} attempts` : ''}: ${finding}`,
-    inconclusive: `inconclusive after ${attempt} attempts: ${finding}`
-  }
-  return texts[state] ?? `${finding}, not rolled back`
 }
 
 function passedText(analysis: Analysis): string {
@@ -153,52 +105,6 @@ function lackOfData({ baseline }: Analysis): string {
   return isProbed ? 'too little traffic besides health checks' : 'too little traffic'
 }
 
-/** The figure behind a regression, if the overall rates do not show it. */
-function findingOf(analysis: Analysis): string {
-  const { signal, route, outputs, activity } = analysis
-  const [output] = outputs
-  if (signal === activitySignal && activity !== null) return ` (${describeIdle(activity)})`
-  if (signal === outputSignal && output !== undefined) return ` (${describeOutput(output)})`
-  const countsOf = ({ routes }: Sample): RouteCounts => {
-    if (route !== null) return routes.get(route) ?? emptyRoute
-    return sumRoutes([...routes].filter(([name]) => isUserRoute(name)).map(([, counts]) => counts))
-  }
-  const both = [countsOf(referenceOf(analysis)), countsOf(analysis.canary)]
-  const shares = (key: 'failures' | 'refusals' | 'unanswered'): readonly string[] =>
-    change(
-      both.map((counts) => (100 * counts[key]) / requestsOf(counts)),
-      '%'
-    )
-  const quantile = Number(/^p(\d+) latency$/.exec(signal ?? '')?.[1] ?? NaN) / 100
-  let parts: readonly string[] = []
-  if (signal === '4xx or empty responses') parts = shares('refusals')
-  else if (signal === 'unanswered requests') parts = shares('unanswered')
-  else if (signal === 'errors' && route !== null) parts = shares('failures')
-  else if (signal === newPathSignal && route !== null)
-    parts = [`a path that has never worked, ${countsOf(analysis.canary).failures} failed requests`]
-  else if (signal === newPathSignal) {
-    const tallies = [referenceOf(analysis), analysis.canary].map((one) =>
-      tallyOf(one, unmatchedRoute)
-    )
-    parts = change(
-      tallies.map(({ failed, requests }) => (100 * failed) / requests),
-      '% of all requests'
-    )
-  } else if (signal?.startsWith('metric ') === true) {
-    const name = signal.slice('metric '.length)
-    const means = [referenceOf(analysis), analysis.canary].map(
-      (one) => ratesOf(one).metrics[name] ?? null
-    )
-    parts = change(means, '')
-  } else if (quantile > 0 && (route !== null || quantile > 0.95)) {
-    parts = change(
-      both.map(({ latency }) => quantileMs(latency, quantile)),
-      'ms'
-    )
-  }
-  return parts.map((text) => ` (${text})`).join('')
-}
-
 function ratesOf(sample: Sample): VersionRates {
   const { requests, errors, metrics, routes } = sample
   const { latency } = routes.size === 0 ? sample : sumRoutes(routes.values())
@@ -213,7 +119,7 @@ function ratesOf(sample: Sample): VersionRates {
 }
 
 const named = (name: string, values: readonly (number | null)[], unit = ''): readonly string[] =>
-  change(values, unit).map((text) => `${name} ${text}`)
+  describeChange(values, unit).map((text) => `${name} ${text}`)
 
 function comparisons(before: VersionRates, after: VersionRates): readonly string[] {
   const parts = [
@@ -232,8 +138,19 @@ function percent(share: number | null): number | null {
   return share === null ? null : 100 * share
 }
 
-/** `old → new unit`, or nothing if a value is missing. */
-function change(values: readonly (number | null)[], unit: string): readonly string[] {
-  const known = values.flatMap((value) => (Number.isFinite(value) ? [figure(Number(value))] : []))
-  return known.length < values.length ? [] : [`${known.join(' → ')} ${unit}`.trimEnd()]
+/** The lines behind the regression or the block, if those are about output. */
+export function quotedErrors(analysis: Analysis): QuotedErrors | undefined {
+  const { finding, outputs, question } = analysis
+  const check =
+    finding?.kind === 'output'
+      ? outputs[0]
+      : outputs.find((one) => describeOutputRise(one) === question?.text)
+  if (check === undefined)
+    return finding?.kind === 'output' || (question === null && analysis.resources?.isAboutOutput)
+      ? { kind: 'errors', from: 'all' }
+      : undefined
+  if (check.kind === 'connections') return undefined
+  if (check.kind === 'exceptions') return { kind: 'stackTraces', from: 'main' }
+  const from = check.includesMain ? 'all' : 'workers'
+  return { kind: check.kind === 'words' ? 'errors' : 'definiteErrors', from }
 }

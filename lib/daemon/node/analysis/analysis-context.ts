@@ -18,7 +18,7 @@ import {
   checkRollback,
   isFleetFailing,
   type RollbackCheck
-} from '../../../core/rollout/analysis/rollback-check.ts'
+} from '../../../core/rollout/analysis/checks/requests/rollback-check.ts'
 import {
   isCheckedRollback,
   runsReleaseCommand
@@ -26,7 +26,7 @@ import {
 import { awaitsOldVersion } from '../../../core/rollout/analysis/attribution.ts'
 import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
-import type { AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
+import type { AnalysisContext } from '../../../core/rollout/analysis/blame.ts'
 import { widenedToAllMs } from '../../../core/trust/queries/release-permission.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'

@@ -13,7 +13,6 @@ import type { TrafficPort } from '../../../core/records/measurement.ts'
 import {
   asksAboutRegression,
   enter,
-  holdOf,
   isUndecided,
   usesSplit
 } from '../../../core/rollout/analysis/analysis.ts'
@@ -23,7 +22,10 @@ import {
   retryAtOnce
 } from '../../../core/rollout/analysis/attribution.ts'
 import { baselineOf } from '../../../core/rollout/analysis/baseline.ts'
-import { declaredProblem, worseReadingText } from '../../../core/rollout/analysis/declared/text.ts'
+import {
+  declaredProblem,
+  worseReadingText
+} from '../../../core/rollout/analysis/checks/declared/text.ts'
 import {
   followInstallation,
   nextWindowMs,
@@ -34,9 +36,9 @@ import {
   type Installation,
   type TrafficWindow
 } from '../../../core/rollout/analysis/driver.ts'
-import { goesBack, type AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
-import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
-import { maxSplitMs } from '../../../core/rollout/analysis/split.ts'
+import { goesBack, type AnalysisContext } from '../../../core/rollout/analysis/blame.ts'
+import { isMeasurable } from '../../../core/rollout/analysis/checks/requests/measuring.ts'
+import { maxSplitMs } from '../../../core/rollout/analysis/checks/requests/signals.ts'
 import {
   analysisSettings,
   type AnalysisSettings
@@ -46,7 +48,7 @@ import type { NodePace } from '../../../core/records/node-pace.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
 import { analysisView, describeQuestion } from '../../../core/rollout/analysis/view.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
-import type { RollbackCheck } from '../../../core/rollout/analysis/rollback-check.ts'
+import type { RollbackCheck } from '../../../core/rollout/analysis/checks/requests/rollback-check.ts'
 import { precedentOf } from '../../../core/rollout/progress/pace.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
@@ -83,6 +85,7 @@ import { TrafficSampler } from './traffic-sampler.ts'
 import { TrialAnalyser } from './trial-analyser.ts'
 import { TurnKeeper } from './turn-keeper.ts'
 import { VerifyRunner } from './verify-runner.ts'
+import { holdOf } from '../../../core/rollout/analysis/checks/list.ts'
 
 /** How often the baseline is sampled and saved while no analysis runs. */
 const idleSampleMs = 30 * SECOND
@@ -476,8 +479,7 @@ export class AnalysisController {
     const { attempt } = this.#store.canary
     const settings = attempt && this.#settings(attempt.release)
     const { executor, ports } = this.#deps
-    // The check of the old version after a rollback blames nothing on it, and the rollout waits for
-    // it.
+    // The rollout waits for the check of the old version, which blames nothing on that version.
     const isJudged = attempt?.release === executor.state.pointer?.release
     const isExcused = isJudged && isTrafficExcused(executor.state, ports.clock.wallMs())
     const isIgnored = executor.state.op?.state === 'back' || isExcused || !this.#sampler.isRecording
@@ -489,8 +491,7 @@ export class AnalysisController {
       const next = lacksSplit
         ? await this.#split(attempt)
         : observeTraffic(attempt, { ...window, context, ...this.#peers?.takeWindow() }, settings)
-      // After a regression the rollback ends the split, without sending more traffic to the
-      // release.
+      // After a regression the rollback ends the split, so that the release gets no more traffic.
       const isLeaving = next.analysis.state === 'regressed' && next.analysis.question === null
       if (window.isSplit && !usesSplit(next.analysis) && !isLeaving) await this.#traffic.split(null)
       await this.#update(next)

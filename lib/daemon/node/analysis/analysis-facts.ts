@@ -5,22 +5,25 @@ import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import {
   asksAboutRegression,
-  cutOffSignal,
-  holdOf,
+  awaitsVerification,
   type Analysis
 } from '../../../core/rollout/analysis/analysis.ts'
-import { awaitsContact, cutOffHold } from '../../../core/rollout/analysis/cut-off.ts'
-import { abstains, delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
-import { declaredProblem, standstillHold } from '../../../core/rollout/analysis/declared/text.ts'
+import { awaitsContact, cutOffHold } from '../../../core/rollout/analysis/checks/cut-off.ts'
+import { abstains, delaysHotfix } from '../../../core/rollout/analysis/checks/declared/checks.ts'
+import {
+  declaredProblem,
+  standstillHold
+} from '../../../core/rollout/analysis/checks/declared/text.ts'
 import {
   describeComparison,
   looksWorseAfterRollback
-} from '../../../core/rollout/analysis/doubt.ts'
+} from '../../../core/rollout/analysis/progress.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
-import { isCheckingWorkers, isRising } from '../../../core/rollout/analysis/early-result.ts'
-import { isFailingGrossly } from '../../../core/rollout/analysis/gross-failure.ts'
-import { awaitsVerification } from '../../../core/rollout/analysis/verification.ts'
-import { analysisView } from '../../../core/rollout/analysis/view.ts'
+import {
+  isCheckingWorkers,
+  isRising
+} from '../../../core/rollout/analysis/checks/requests/measuring.ts'
+import { isFailingGrossly } from '../../../core/rollout/analysis/checks/requests/gross-failure.ts'
 import { analysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 import { earlierCopies, isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
@@ -28,7 +31,8 @@ import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
-import type { RollbackCheck } from '../../../core/rollout/analysis/rollback-check.ts'
+import type { RollbackCheck } from '../../../core/rollout/analysis/checks/requests/rollback-check.ts'
+import { holdOf, describeFinding } from '../../../core/rollout/analysis/checks/list.ts'
 
 type AnalysisFacts = NonNullable<NodeFacts['analysis']>
 
@@ -144,10 +148,10 @@ export function doubtsOf(attempt: Attempt | null, trustState: TrustState): strin
 /** For an analysis that has ended against the release. */
 export function quarantineReason({
   state,
-  signal
+  finding
 }: Analysis): 'regression' | 'cut-off' | 'inconclusive' {
   if (state === 'failed') return 'regression'
-  return signal === cutOffSignal ? 'cut-off' : 'inconclusive'
+  return finding?.kind === 'cut-off' ? 'cut-off' : 'inconclusive'
 }
 
 /** Differs whenever a change must be saved, logged and acted on. */
@@ -175,7 +179,7 @@ function describeBreak({ failed, requests }: RollbackCheck & { kind: 'breaks' })
   return `${failed} of ${requests} requests fail on routes that the replaced version served`
 }
 
-function findingOf({ release, analysis }: Attempt): string | null {
-  if (analysis.state === 'regressed') return analysisView(release, analysis).finding ?? null
+function findingOf({ analysis }: Attempt): string | null {
+  if (analysis.state === 'regressed') return describeFinding(analysis)
   return analysis.question?.text ?? null
 }

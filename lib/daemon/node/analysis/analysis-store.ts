@@ -1,7 +1,7 @@
 import { fromText, toText } from '../../../core/base/bytes.ts'
 import { isOtaError } from '../../../core/base/errors.ts'
 import * as json from '../../../core/records/json-format.ts'
-import { withRecalledMovements } from '../../../core/rollout/analysis/declared/movement.ts'
+import { withRecalledMovements } from '../../../core/rollout/analysis/checks/declared/movement.ts'
 import { emptyCanary, type Canary } from '../../../core/rollout/analysis/driver.ts'
 import { canaryFormat } from '../../../core/rollout/analysis/format.ts'
 import type { NodePorts } from '../dependencies.ts'

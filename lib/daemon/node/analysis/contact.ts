@@ -1,8 +1,8 @@
 /** Tells the analysis whether the node still reaches anybody. */
 import { SECOND } from '../../../core/base/units.ts'
-import { followCutOff, needsContact } from '../../../core/rollout/analysis/cut-off.ts'
+import { followCutOff, needsContact } from '../../../core/rollout/analysis/checks/cut-off.ts'
 import type { Attempt, TrafficWindow } from '../../../core/rollout/analysis/driver.ts'
-import type { AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
+import type { AnalysisContext } from '../../../core/rollout/analysis/blame.ts'
 import { userOutcomes } from '../../../core/rollout/analysis/routes.ts'
 import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
@@ -41,7 +41,7 @@ export async function followContact(
     isServing: sample !== undefined && userOutcomes(sample).good > 0 && window.isLocalOnly !== true
   }
   const isRunning = executor.state.pointer?.release === release
-  if (!isRunning && before.signal === null) return attempt
+  if (!isRunning && before.finding === null) return attempt
   const analysis = followCutOff(before, seen, settings, await window.context())
   if (needsContact(analysis)) gossip.reconnect?.()
   return analysis === before ? attempt : { ...attempt, analysis }

@@ -1,14 +1,13 @@
 /** Keeps what the analysis has found as a failure record, with the app's output. */
 import type { TrafficPort } from '../../../core/records/measurement.ts'
-import { holdOf } from '../../../core/rollout/analysis/analysis.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
-import { failingRoutes } from '../../../core/rollout/analysis/failing-routes.ts'
-import { quotedErrors } from '../../../core/rollout/analysis/finding.ts'
+import { failingRoutes } from '../../../core/rollout/analysis/checks/requests/words.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
-import { verifySignal } from '../../../core/rollout/analysis/verification.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { NodePorts } from '../dependencies.ts'
 import { saveLastRegression } from './last-regression.ts'
+import { holdOf } from '../../../core/rollout/analysis/checks/list.ts'
+import { quotedErrors } from '../../../core/rollout/analysis/view.ts'
 
 interface Recorder extends Pick<NodePorts, 'clock' | 'disk' | 'log'> {
   readonly traffic: TrafficPort
@@ -26,7 +25,7 @@ export async function recordFinding(
   wasBlocking: boolean
 ): Promise<void> {
   // The host records a failure of the `verify` command, with that command's output.
-  if (analysis.signal === verifySignal) return
+  if (analysis.finding?.kind === 'verify') return
   const message = analysis.state === 'regressed' ? (view.finding ?? view.text) : holdOf(analysis)
   const isRetracted = wasBlocking || (analysis.state === 'passed' && analysis.attempt > 1)
   if (message === null && !isRetracted) return

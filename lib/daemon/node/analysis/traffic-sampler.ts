@@ -19,10 +19,12 @@ import {
   type AppMeasurement,
   type TrafficPort
 } from '../../../core/records/measurement.ts'
-import { activitiesBetween, type Activities } from '../../../core/rollout/analysis/activity.ts'
+import {
+  activitiesBetween,
+  type Activities
+} from '../../../core/rollout/analysis/checks/processes/activity.ts'
 import { blockMs } from '../../../core/rollout/analysis/baseline.ts'
 import { recordWindow, type TrafficWindow } from '../../../core/rollout/analysis/driver.ts'
-import { usageBetween, type Usage } from '../../../core/rollout/analysis/resources.ts'
 import {
   addSamples,
   emptySample,
@@ -30,6 +32,7 @@ import {
   type Sample
 } from '../../../core/rollout/analysis/sample.ts'
 import type { AnalysisStore } from './analysis-store.ts'
+import { usageBetween, type Usage } from '../../../core/rollout/analysis/usage.ts'
 
 /** How often the counters are read while requests fail, so that the end of that shows early. */
 const recoveryCheckMs = 5 * SECOND

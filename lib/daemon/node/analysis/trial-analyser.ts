@@ -9,10 +9,9 @@ import {
   type Attempt,
   type Canary
 } from '../../../core/rollout/analysis/driver.ts'
-import { failingRoutes } from '../../../core/rollout/analysis/failing-routes.ts'
-import { quotedErrors } from '../../../core/rollout/analysis/finding.ts'
+import { failingRoutes } from '../../../core/rollout/analysis/checks/requests/words.ts'
 import { addSamples, emptySample, type Sample } from '../../../core/rollout/analysis/sample.ts'
-import { analysisView } from '../../../core/rollout/analysis/view.ts'
+import { quotedErrors, analysisView } from '../../../core/rollout/analysis/view.ts'
 import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 import {
   beginTrialAnalysis,
@@ -90,7 +89,7 @@ export class TrialAnalyser {
   async followPrevious(release: string, hasValues: boolean): Promise<PreviousOutcome> {
     const running = this.#running
     if (!hasValues) return 'pending'
-    if (!running?.attempt.analysis.signal) return await this.#followRequests(release)
+    if (!running?.attempt.analysis.finding) return await this.#followRequests(release)
     const { analysis } = running.attempt
     if (analysis.state !== 'regressed') return await this.#advance(running, previousOutcome)
     await running.sampler.read()

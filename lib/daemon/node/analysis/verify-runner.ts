@@ -4,7 +4,7 @@ import {
   isVerificationDue,
   type VerifyPort,
   type VerifyResult
-} from '../../../core/rollout/analysis/verification.ts'
+} from '../../../core/rollout/analysis/checks/verify.ts'
 
 interface Run {
   readonly key: string

@@ -14,22 +14,30 @@ import { hasPassed } from '../../../core/rollout/analysis/analysis.ts'
 import {
   declarationOf,
   declaredReadings,
-  peerSignal,
   slowestStartMs,
   type CheckFault,
   type Declaration
-} from '../../../core/rollout/analysis/declared/checks.ts'
-import { noMovements, risesOf } from '../../../core/rollout/analysis/declared/movement.ts'
-import { questionsOf, type Questions } from '../../../core/rollout/analysis/declared/observe.ts'
-import type { ProgressAnswer } from '../../../core/rollout/analysis/declared/peer-progress.ts'
-import { emptyRound, type PeerRound } from '../../../core/rollout/analysis/declared/peer-test.ts'
+} from '../../../core/rollout/analysis/checks/declared/checks.ts'
+import { noMovements, risesOf } from '../../../core/rollout/analysis/checks/declared/movement.ts'
+import {
+  questionsOf,
+  type Questions
+} from '../../../core/rollout/analysis/checks/declared/observe.ts'
+import type { ProgressAnswer } from '../../../core/rollout/analysis/checks/declared/peer-progress.ts'
+import {
+  emptyRound,
+  type PeerRound
+} from '../../../core/rollout/analysis/checks/declared/peer-test.ts'
 import {
   isOutOfStep,
   type Enrolments
-} from '../../../core/rollout/analysis/declared/progress-facts.ts'
-import { spanWindows } from '../../../core/rollout/analysis/declared/readings.ts'
-import { slowestRises } from '../../../core/rollout/analysis/declared/rise-pace.ts'
-import { trendsOf, type Trends } from '../../../core/rollout/analysis/declared/usual-readings.ts'
+} from '../../../core/rollout/analysis/checks/declared/progress-facts.ts'
+import { spanWindows } from '../../../core/rollout/analysis/checks/declared/readings.ts'
+import { slowestRises } from '../../../core/rollout/analysis/checks/declared/rise-pace.ts'
+import {
+  trendsOf,
+  type Trends
+} from '../../../core/rollout/analysis/checks/declared/usual-readings.ts'
 import {
   observedRelease,
   type Attempt,
@@ -49,6 +57,7 @@ import { PeerTestHealth } from './peer-test-health.ts'
 import { PeerResponder } from './peer-responder.ts'
 import { progressAnswer, progressReply } from './progress-reply.ts'
 import { TipCheck } from './tip-check.ts'
+import { metricFinding } from '../../../core/rollout/analysis/finding.ts'
 
 /** An upgrade that begins later than this looks for testers again. */
 const selectionLastsMs = 5 * MINUTE
@@ -329,11 +338,11 @@ export class PeerChecks {
   #faultsOf(previous: string): readonly CheckFault[] {
     const { unread } = this.#deps.port
     const readings = (unread?.(previous) ?? []).map(({ name, cause }) => ({
-      signal: `metric ${name}`,
+      check: metricFinding({ name }),
       cause: `on the old version, ${cause}`
     }))
     const cause = this.#health.whyUntested(previous)
-    return cause === null ? readings : [...readings, { signal: peerSignal, cause }]
+    return cause === null ? readings : [...readings, { check: { kind: 'peer-test' }, cause }]
   }
 
   /** An error on this machine counts as no answer. */

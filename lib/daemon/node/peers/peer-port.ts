@@ -1,7 +1,7 @@
 /** What tests by peers need from the network and the host. */
 import { alloc, concat, type Bytes } from '../../../core/base/bytes.ts'
 import type { Random } from '../../../core/base/ports.ts'
-import type { UnreadMetric } from '../../../core/rollout/analysis/declared/checks.ts'
+import type { UnreadMetric } from '../../../core/rollout/analysis/checks/declared/checks.ts'
 import type { PeerCommands } from '../../../host/deploy/health/peer-commands.ts'
 import type { PeerTestExchange } from '../../../net/gossip/status/peer-test-exchange.ts'
 

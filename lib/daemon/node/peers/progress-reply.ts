@@ -5,11 +5,14 @@ import {
   progressLimits,
   type ProgressReply
 } from '../../../core/records/frames/peer-test.ts'
-import { noMovements, risesOf } from '../../../core/rollout/analysis/declared/movement.ts'
-import type { ProgressAnswer } from '../../../core/rollout/analysis/declared/peer-progress.ts'
-import { positionOf, type Position } from '../../../core/rollout/analysis/declared/position.ts'
+import { noMovements, risesOf } from '../../../core/rollout/analysis/checks/declared/movement.ts'
+import type { ProgressAnswer } from '../../../core/rollout/analysis/checks/declared/peer-progress.ts'
+import {
+  positionOf,
+  type Position
+} from '../../../core/rollout/analysis/checks/declared/position.ts'
 import type { Canary } from '../../../core/rollout/analysis/driver.ts'
-import type { DeclaredReading } from '../../../core/rollout/analysis/declared/readings.ts'
+import type { DeclaredReading } from '../../../core/rollout/analysis/checks/declared/readings.ts'
 
 /** A reading that is overdue by more than this is one that the app does not offer now. */
 const overdueMs = 90 * SECOND

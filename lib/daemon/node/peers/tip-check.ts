@@ -3,7 +3,7 @@
  * chain, from being the first to upgrade. It could not tell whether the release follows the chain.
  */
 import type { Clock } from '../../../core/base/ports.ts'
-import type { ProgressAnswer } from '../../../core/rollout/analysis/declared/peer-progress.ts'
+import type { ProgressAnswer } from '../../../core/rollout/analysis/checks/declared/peer-progress.ts'
 
 interface TipCheckDeps {
   readonly clock: Clock

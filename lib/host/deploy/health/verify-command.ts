@@ -1,6 +1,6 @@
 import { orNull } from '../../../core/base/errors.ts'
 import type { Hook } from '../../../core/records/ota-json/types.ts'
-import type { VerifyPort, VerifyResult } from '../../../core/rollout/analysis/verification.ts'
+import type { VerifyPort, VerifyResult } from '../../../core/rollout/analysis/checks/verify.ts'
 import { describeExit } from '../../system/run-bounded.ts'
 import { readOtaJson } from '../spec/runspec.ts'
 import { WorkerTests } from './worker-tests.ts'

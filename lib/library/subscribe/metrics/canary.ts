@@ -9,8 +9,9 @@ import {
   type Canary,
   type Installation
 } from '../../../core/rollout/analysis/driver.ts'
-import { goesBack, type AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
+import { goesBack, type AnalysisContext } from '../../../core/rollout/analysis/blame.ts'
 import { keepBaseline, withProof } from '../../../core/rollout/analysis/kept-baseline.ts'
+import type { Finding } from '../../../core/rollout/analysis/finding.ts'
 import { readingsOf, type Sample } from '../../../core/rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 
@@ -105,10 +106,10 @@ function installationOf(input: CanaryInput): Installation {
   return { running, upgrade, precedent, context: (attempt) => contextOf(attempt, input) }
 }
 
-/** Says how the metric behind `signal` has changed. */
-export function describeRegression(signal: string | null, before: Sample, after: Sample): string {
-  const name = [...after.metrics.keys()].find((one) => signal === `metric ${one}`)
-  if (name === undefined) return 'a metric is worse than before the update'
+/** Says how the metric behind a finding has changed. */
+export function describeRegression(finding: Finding | null, before: Sample, after: Sample): string {
+  const name = finding?.kind === 'metric' ? finding.name : ''
+  if (!after.metrics.has(name)) return 'a metric is worse than before the update'
   const mean = (sample: Sample): string => {
     const { sum, count } = readingsOf(sample, name)
     return `${Number((sum / count).toPrecision(3))} in ${count} readings`

@@ -12,7 +12,7 @@ import { baselineOf, samplesOf, type History } from '../../../core/rollout/analy
 import { compareRuns, type Comparison } from '../../../core/rollout/analysis/compare-runs.ts'
 import { emptyCanary, type Canary } from '../../../core/rollout/analysis/driver.ts'
 import { canaryFormat } from '../../../core/rollout/analysis/format.ts'
-import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
+import { isMeasurable } from '../../../core/rollout/analysis/checks/requests/measuring.ts'
 import { addSamples, emptySample, type Sample } from '../../../core/rollout/analysis/sample.ts'
 import { Sketch } from '../../../core/rollout/gate/quantile-sketch.ts'
 import {
@@ -40,12 +40,13 @@ import { canReturn } from '../can-return.ts'
 import { advanceCanary, bundledKey, describeRegression, type Versions } from './canary.ts'
 import { trialResult } from './trial-result.ts'
 import { defaultWindowMs, type MetricWindow } from './window.ts'
+import { findingName } from '../../../core/rollout/analysis/finding.ts'
 
 /** A later rise is more likely to have another cause. */
 const comparedMs = 7 * DAY
 /** The pace of readings is that of so many windows. */
 const pacedWindows = 30
-const notCompared: Comparison = { result: 'none', signal: null }
+const notCompared: Comparison = { result: 'none', finding: null }
 const fileFormat = canaryFormat({ attempt: 'attempt', id: 'startedMs' })
 const nothingRuns: Versions = {
   running: bundledKey,
@@ -172,7 +173,8 @@ export class MetricMonitor {
     if (attempt !== null && attempt.analysis.state !== before?.analysis.state) {
       const { release, analysis } = attempt
       const { log, owner } = this.#files
-      const { state, signal } = analysis
+      const { state, finding } = analysis
+      const signal = finding && findingName(finding)
       // The compatibility tests look for the names and fields of events in the source.
       if (owner === 'updater') log('updater.analysis', { release, state, signal })
       else log('subscribe.analysis', { release, state, signal })
@@ -201,14 +203,14 @@ export class MetricMonitor {
       if (!canRollBack(trustState, { release: running, previous })) return null
       const { history, previous: old } = this.#compared
       const total = (id: string): Sample => samplesOf(history, id).reduce(addSamples, emptySample)
-      const message = describeRegression(comparison.signal, total(old), total(running))
+      const message = describeRegression(comparison.finding, total(old), total(running))
       return { release: running, failures: [`regression ${sinceMs}`], message }
     }
     if (attempt === null || asksAboutRegression(attempt.analysis)) return null
     const { release, id, analysis } = attempt
     if (analysis.state !== 'regressed' && analysis.state !== 'failed') return null
     if (release === running && !canRollBack(trustState, attempt)) return null
-    const message = describeRegression(analysis.signal, analysis.baseline, analysis.canary)
+    const message = describeRegression(analysis.finding, analysis.baseline, analysis.canary)
     // The analysis fails a release at its second regression, so both tries count.
     const tries = analysis.state === 'failed' ? [1, 2] : []
     return { release, failures: tries.map((count) => `regression ${id} ${count}`), message }

@@ -5,6 +5,7 @@ import { channelReleases } from '../../../core/rollout/state/release-facts.ts'
 import { intermittentProgress } from '../../../core/rollout/outcome/intermittent-progress.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { Versions } from './canary.ts'
+import { findingName } from '../../../core/rollout/analysis/finding.ts'
 
 /** A run that has lasted this long counts like one that has ended well. */
 const provenMs = 5 * MINUTE
@@ -15,12 +16,13 @@ const readingsWaitMs = 20 * HOUR
 export function trialResult(
   input: DecideInput,
   { running, sinceMs, hasRun, streak }: Versions,
-  { result, signal }: Comparison
+  { result, finding }: Comparison
 ): NonNullable<DecideInput['node']['analysis']> {
   const release = fromZ32(running)
   const hasCrashed = (streak?.crashes ?? 0) > 0
-  if (hasCrashed || signal !== null) {
-    const hold = hasCrashed ? 'the program has crashed' : `${signal} is worse`
+  if (hasCrashed || finding !== null) {
+    const hold =
+      finding && !hasCrashed ? `${findingName(finding)} is worse` : 'the program has crashed'
     return { release, state: 'not-measured', hold }
   }
   const facts = channelReleases(input.trustState, input.self.channel).find(

@@ -9,7 +9,7 @@ import test from 'brittle'
 import { RouteMemory } from '../../../../lib/host/launcher/measure/route-memory.ts'
 import { SlotMeter } from '../../../../lib/host/launcher/measure/slot-meter.ts'
 import { unansweredAfterMs } from '../../../../lib/core/records/measurement.ts'
-import { describeSignal } from '../../../../lib/core/rollout/analysis/grpc-finding.ts'
+import { describeSignal } from '../../../../lib/core/rollout/analysis/checks/requests/words.ts'
 import { addSamples, sampleBetween } from '../../../../lib/core/rollout/analysis/sample.ts'
 import { holdFor, RawClient, relayFor } from '../../../support/host/proxies.ts'
 import { until } from '../../../support/wait.ts'
@@ -122,9 +122,9 @@ test('HTTP/2 requests and gRPC calls are counted by their status', async (t) => 
   for (const how of ['only 12', 'only 15', 'only 15']) await call('/shop.Cart/Get', how)
   await call('/items/1', 'http 503')
   const [old, next] = [sampleBetween(null, before, 1), sampleBetween(before, read(), 1)]
-  const name = (signal: string, route: string | null): string =>
-    describeSignal(signal, route, old, addSamples(next, next))
-  t.is(name('4xx or empty responses', null), 'calls with gRPC status UNIMPLEMENTED')
+  const name = (kind: 'errors' | 'refusals', route: string | null): string =>
+    describeSignal({ kind }, route, old, addSamples(next, next))
+  t.is(name('refusals', null), 'calls with gRPC status UNIMPLEMENTED')
   t.is(name('errors', 'POST /shop.Cart/Get'), 'errors with gRPC status DATA_LOSS')
   t.is(name('errors', 'POST /items/:id'), 'errors')
 })

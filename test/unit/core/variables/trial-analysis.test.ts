@@ -1,7 +1,6 @@
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { observeTraffic } from '../../../../lib/core/rollout/analysis/driver.ts'
-import { noUsage } from '../../../../lib/core/rollout/analysis/resources.ts'
 import { sampleBetween } from '../../../../lib/core/rollout/analysis/sample.ts'
 import { analysisSettings } from '../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
@@ -12,6 +11,7 @@ import {
   variablesContext
 } from '../../../../lib/core/variables/trial-analysis.ts'
 import { AnalysedNode, route, type Behaviour } from '../../../support/core/analysis.ts'
+import { noUsage } from '../../../../lib/core/rollout/analysis/usage.ts'
 
 const settings = trialSettings(analysisSettings(compilePlan('auto', { nodes: 3 })))
 const web = (...counts: Parameters<typeof route>): Behaviour => ({

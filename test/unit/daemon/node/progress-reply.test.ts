@@ -9,8 +9,8 @@ import { readingsMax } from '../../../../lib/core/records/ota-json/metrics-secti
 import {
   changeOf,
   withRecalledMovements
-} from '../../../../lib/core/rollout/analysis/declared/movement.ts'
-import { valueAt } from '../../../../lib/core/rollout/analysis/declared/position.ts'
+} from '../../../../lib/core/rollout/analysis/checks/declared/movement.ts'
+import { valueAt } from '../../../../lib/core/rollout/analysis/checks/declared/position.ts'
 import {
   emptyCanary,
   recordWindow,

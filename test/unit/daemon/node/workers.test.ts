@@ -5,7 +5,10 @@ import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { withAcceptedFindings } from '../../../../lib/core/records/authority/accepted-findings.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import type { TrafficPort } from '../../../../lib/core/records/measurement.ts'
-import { addActivity, noActivity } from '../../../../lib/core/rollout/analysis/activity.ts'
+import {
+  addActivity,
+  noActivity
+} from '../../../../lib/core/rollout/analysis/checks/processes/activity.ts'
 import { emptyCanary } from '../../../../lib/core/rollout/analysis/driver.ts'
 import { analysisSettings } from '../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { asHotfix, withoutStages } from '../../../../lib/core/rollout/plan/immediate-plan.ts'

@@ -2,7 +2,6 @@
 import test from 'brittle'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
 import { countLine } from '../../../../lib/cli/publish/output/nodes.ts'
-import { figure } from '../../../../lib/core/rollout/analysis/resources.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { findStepFacts } from '../../../../lib/publisher/fleet/awaited-evidence.ts'
 import {
@@ -11,6 +10,7 @@ import {
 } from '../../../../lib/publisher/fleet/rollout-state.ts'
 import { lackingNodes } from '../../../../lib/publisher/release/lacking-nodes.ts'
 import { makeFleet, makeRow } from '../../../support/publisher/dashboard/samples.ts'
+import { figure } from '../../../../lib/core/rollout/analysis/usage.ts'
 
 test('a revoked node is neither counted nor said to lack a release', (t) => {
   const nodes = [

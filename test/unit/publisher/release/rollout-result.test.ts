@@ -10,12 +10,12 @@ import { asCheckedRollback } from '../../../../lib/core/rollout/plan/immediate-p
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { describeVerification } from '../../../../lib/core/rollout/analysis/verification.ts'
 import { UnresolvedFindings } from '../../../../lib/core/problems/unresolved-findings.ts'
 import type { NodeFaults } from '../../../../lib/core/records/node-faults.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
+import { describeVerification } from '../../../../lib/core/rollout/analysis/checks/verify.ts'
 
 type Status = NonNullable<Parameters<typeof rolloutVerdict>[1]>
 
@@ -173,11 +173,13 @@ const lasting = (length: number, faults: NodeFaults): NodeFaults[] =>
 
 test('a failure that may be an outage ends the wait after ten minutes', (t) => {
   const finding = describeVerification({
-    result: 'failed',
-    failure: 'exited with code 1',
-    isAmbiguous: true,
-    replacesTraffic: true,
-    waitMs: 0
+    verification: {
+      result: 'failed',
+      failure: 'exited with code 1',
+      isAmbiguous: true,
+      replacesTraffic: true,
+      waitMs: 0
+    }
   })
   const regression = {
     state: 'outage',

@@ -9,14 +9,11 @@ import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribut
 import {
   beginDeclared,
   declarationOf
-} from '../../../../../lib/core/rollout/analysis/declared/checks.ts'
-import { noMovements } from '../../../../../lib/core/rollout/analysis/declared/movement.ts'
-import {
-  checkDeclared,
-  noAnswers
-} from '../../../../../lib/core/rollout/analysis/declared/observe.ts'
+} from '../../../../../lib/core/rollout/analysis/checks/declared/checks.ts'
+import { noMovements } from '../../../../../lib/core/rollout/analysis/checks/declared/movement.ts'
+import { checkDeclared } from '../../../../../lib/core/rollout/analysis/checks/declared/observe.ts'
 import { beginAnalysis, observeTraffic } from '../../../../../lib/core/rollout/analysis/driver.ts'
-import type { AnalysisContext } from '../../../../../lib/core/rollout/analysis/finding.ts'
+import type { AnalysisContext } from '../../../../../lib/core/rollout/analysis/blame.ts'
 import { emptySample, type Sample } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
@@ -31,6 +28,7 @@ import { activityAt, queues } from '../../../../support/core/queues.ts'
 import { metric } from '../../../../support/daemon/peer-fleet.ts'
 import { runVerifyHistory } from '../../../../support/histories/verify-history.ts'
 import { seedFor } from '../../../../support/publisher/simulation.ts'
+import { noAnswers } from '../../../../../lib/core/rollout/analysis/checks/declared/answers.ts'
 
 const app = (jobs: number, usage: Behaviour['usage'] = {}): Behaviour => ({
   usage,
@@ -122,7 +120,7 @@ function followerWithoutWork(): string {
   const old = { blocks: [work(50)], movements: noMovements, checks: null }
   const declared = beginDeclared(declarationOf(metric(), null, [])!, old, null, settings)
   const window = { ...noAnswers, isFollower: true, durationMs: MINUTE, sample: work(0) }
-  let analysis = beginAnalysis(null, emptySample, settings, { declared })
+  let analysis = beginAnalysis(null, emptySample, settings, { states: { declared } })
   for (let minute = 0; minute < 10; minute++)
     analysis = checkDeclared(analysis, window, settings, { ...defaultContext, isCompleted: true })
   return analysis.state
@@ -136,7 +134,7 @@ function usualAfterOutage(): string {
   const sample = work(0.5)
   const samples = new Map(Object.entries({ new: sample, old: sample }))
   const window = { durationMs: settings.windowMs, samples, context: defaultContext }
-  let analysis = beginAnalysis(null, emptySample, settings, { declared })
+  let analysis = beginAnalysis(null, emptySample, settings, { states: { declared } })
   for (let left = 1_000; left > 0 && isUndecided(analysis); left--) {
     if (analysis.state === 'regressed') analysis = afterRollback(analysis, defaultContext)
     const attempt = { release: 'new', previous: 'old', id: 1, analysis }

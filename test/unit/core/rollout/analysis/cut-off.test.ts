@@ -1,18 +1,18 @@
 /** What a node does about a loss of all peers. `npm run suite -- outages --cut-off` plays whole fleets. */
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
-import { cutOffRows } from '../../../../../lib/core/blame/cut-off-rows.ts'
-import * as json from '../../../../../lib/core/records/json-format.ts'
-import type { Analysis } from '../../../../../lib/core/rollout/analysis/analysis.ts'
-import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribution.ts'
 import {
+  cutOffRows,
   awaitsContact,
   cutOffHold,
   followCutOff,
   type ContactWindow
-} from '../../../../../lib/core/rollout/analysis/cut-off.ts'
+} from '../../../../../lib/core/rollout/analysis/checks/cut-off.ts'
+import * as json from '../../../../../lib/core/records/json-format.ts'
+import type { Analysis } from '../../../../../lib/core/rollout/analysis/analysis.ts'
+import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribution.ts'
 import { beginAnalysis } from '../../../../../lib/core/rollout/analysis/driver.ts'
-import type { AnalysisContext } from '../../../../../lib/core/rollout/analysis/finding.ts'
+import type { AnalysisContext } from '../../../../../lib/core/rollout/analysis/blame.ts'
 import { analysisFormat } from '../../../../../lib/core/rollout/analysis/format.ts'
 import { emptySample } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'

@@ -3,10 +3,10 @@ import { HOUR, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
 import { recordSample, type History } from '../../../../../lib/core/rollout/analysis/baseline.ts'
 import {
   awaitedEvidence,
-  recentRequestRate
+  recentRequestRate,
+  describeComparison
 } from '../../../../../lib/core/rollout/analysis/progress.ts'
-import { describeComparison } from '../../../../../lib/core/rollout/analysis/doubt.ts'
-import { failingRoutes } from '../../../../../lib/core/rollout/analysis/failing-routes.ts'
+import { failingRoutes } from '../../../../../lib/core/rollout/analysis/checks/requests/words.ts'
 import { sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'

@@ -4,11 +4,10 @@ import { HOUR, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
 import { watchErrors, emptyErrorWatch } from '../../../../../lib/core/problems/error-rise.ts'
 import * as json from '../../../../../lib/core/records/json-format.ts'
 import { unmatchedRoute } from '../../../../../lib/core/records/measurement.ts'
-import { holdOf, noPrecedent } from '../../../../../lib/core/rollout/analysis/analysis.ts'
+import { noPrecedent } from '../../../../../lib/core/rollout/analysis/analysis.ts'
 import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribution.ts'
 import * as driver from '../../../../../lib/core/rollout/analysis/driver.ts'
 import { keepBaseline, withProof } from '../../../../../lib/core/rollout/analysis/kept-baseline.ts'
-import type { Usage } from '../../../../../lib/core/rollout/analysis/resources.ts'
 import { emptySample, sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { survey } from '../../../../../lib/core/rollout/analysis/survey.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
@@ -24,6 +23,9 @@ import {
   defaultContext as context,
   route
 } from '../../../../support/core/analysis.ts'
+import { holdOf } from '../../../../../lib/core/rollout/analysis/checks/list.ts'
+import type { Usage } from '../../../../../lib/core/rollout/analysis/usage.ts'
+import { observeWindow } from '../../../../../lib/core/rollout/analysis/checks/requests/check.ts'
 
 const windowMs = 10 * SECOND
 const usualSettings = analysisSettings(compilePlan('auto', { nodes: 3 }))
@@ -127,7 +129,7 @@ class Server {
       new: sampleOf(shop)
     }
     for (let left = 200; left > 0 && trialOutcome(analysis) === 'pending'; left--)
-      analysis = driver.observeWindow(analysis, window, settings, variablesContext)
+      analysis = observeWindow(analysis, window, settings, variablesContext)
     return trialOutcome(analysis)
   }
 }
@@ -220,7 +222,7 @@ test('an unproven version that fails as before shows an outage only if other nod
     const window = { durationMs: windowMs, old: sampleOf(shop), new: emptySample }
     let analysis = afterRollback(node.canary.attempt!.analysis, seen)
     for (let left = 30; left > 0 && analysis.state === 'verifying'; left--)
-      analysis = driver.observeWindow(analysis, window, usualSettings, seen)
+      analysis = observeWindow(analysis, window, usualSettings, seen)
     return analysis.state
   }
   const [slightlyMore, farMore] = [

@@ -117,7 +117,7 @@ test('a version that looks worse without proof is measured for an hour', (t) => 
   t.alike([node.view.state, node.nowMs], ['passed', 60 * MINUTE])
 })
 
-test('a baseline without routes is judged by its totals', (t) => {
+test('a baseline that was stored without routes still limits the share of errors', (t) => {
   const sample = { ...emptySample, requests: 100, latency: route(100).latency }
   const after = (routes: Routes) =>
     new AnalysedNode()
@@ -125,7 +125,6 @@ test('a baseline without routes is judged by its totals', (t) => {
       .upgrade()
       .serve({ routes }).view
   t.is(after({ 'GET /': route(90, 40, { failures: 10 }) }).signal, 'errors')
-  t.is(after({ 'GET /': route(100, 200) }).signal, 'p50 latency')
   t.is(after({ 'GET /': route(100) }).state, 'passed')
 })
 

@@ -3,7 +3,7 @@ import { DAY, HOUR, MINUTE } from '../../../../../lib/core/base/units.ts'
 import type { RouteCounts } from '../../../../../lib/core/records/measurement.ts'
 import { noPrecedent, type Analysis } from '../../../../../lib/core/rollout/analysis/analysis.ts'
 import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribution.ts'
-import { beginAnalysis, observeWindow } from '../../../../../lib/core/rollout/analysis/driver.ts'
+import { beginAnalysis } from '../../../../../lib/core/rollout/analysis/driver.ts'
 import { emptySample, sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
@@ -21,6 +21,7 @@ import {
 } from '../../../../../lib/publisher/sim/workloads.ts'
 import { defaultContext, route, scale } from '../../../../support/core/analysis.ts'
 import { seedFor } from '../../../../support/publisher/simulation.ts'
+import { observeWindow } from '../../../../../lib/core/rollout/analysis/checks/requests/check.ts'
 
 type Routes = Readonly<Record<string, RouteCounts>>
 
@@ -92,8 +93,8 @@ test('what affects both versions alike causes no rollback during the split', (t)
 test('the old version is the measure, whether the last hour was better, worse or idle', (t) => {
   for (const baseline of [home(100, 10), home(100, 200, 20), {}]) {
     t.is(serve(baseline, home(75), home(25)).state, 'passed')
-    t.is(serve(baseline, home(75), home(25, 80)).signal, 'p50 latency')
-    t.is(serve(baseline, home(75), home(25, 40, 3)).signal, 'errors')
+    t.is(serve(baseline, home(75), home(25, 80)).finding?.kind, 'latency')
+    t.is(serve(baseline, home(75), home(25, 40, 3)).finding?.kind, 'errors')
   }
 })
 
@@ -101,9 +102,15 @@ test('a route whose clients all stick to the new version is judged, with a check
   const baseline = { ...home(100), 'POST /pay': route(1) }
   const failing = { ...home(25), 'POST /pay': route(0, 0, { failures: 1 }) }
   const alone = serve(baseline, home(75), failing)
-  t.alike([alone.signal, afterRollback(alone, defaultContext).state], ['errors', 'verifying'])
+  t.alike(
+    [alone.finding?.kind, afterRollback(alone, defaultContext).state],
+    ['errors', 'verifying']
+  )
   const beside = serve(baseline, { ...home(75), 'POST /pay': route(3) }, failing)
-  t.alike([beside.signal, afterRollback(beside, defaultContext).state], ['errors', 'retrying'])
+  t.alike(
+    [beside.finding?.kind, afterRollback(beside, defaultContext).state],
+    ['errors', 'retrying']
+  )
   t.is(
     afterRollback(serve(baseline, {}, home(100, 80)), defaultContext).state,
     'verifying',

@@ -16,6 +16,7 @@ import { analysisFormat, canaryFormat } from '../../../../../lib/core/rollout/an
 import {
   addSamples,
   emptySample,
+  emptyRoute,
   type Sample
 } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import {
@@ -24,19 +25,17 @@ import {
 } from '../../../../../lib/core/rollout/analysis/sequential-test.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribution.ts'
-import {
-  beginAnalysis,
-  emptyCanary,
-  observeWindow
-} from '../../../../../lib/core/rollout/analysis/driver.ts'
+import { beginAnalysis, emptyCanary } from '../../../../../lib/core/rollout/analysis/driver.ts'
 import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
 import { binomial } from '../../../../../lib/publisher/sim/traffic-model.ts'
 import { defaultContext } from '../../../../support/core/analysis.ts'
+import { observeWindow } from '../../../../../lib/core/rollout/analysis/checks/requests/check.ts'
 
 function http(requests: number, errors: number, ms = 40): Sample {
   const latency = [...Array.from({ length: latencyBucket(ms) }, () => 0), requests]
-  return { ...emptySample, requests, errors, latency }
+  const counts = { ...emptyRoute, successes: requests - errors, failures: errors, latency }
+  return { ...emptySample, requests, errors, latency, routes: new Map([['GET /', counts]]) }
 }
 
 function readings(count: number, value: number): Sample {
@@ -207,7 +206,7 @@ test('the baseline is bounded and omits one incident', (t) => {
   for (let i = 0; i < 100; i++) {
     history = recordSample(history, 'old', i === 80 || i === 81 ? failing : normal, i * blockMs)
   }
-  t.alike(baselineOf(history, 'old'), http(2_800, 28))
+  t.alike(baselineOf(history, 'old').routes, http(2_800, 28).routes)
 })
 
 const surveyAfter = (blocks: Sample[]) =>
@@ -239,7 +238,11 @@ test('an outage of any length is not usual, and is the baseline only while it la
   t.is(surveyAfter(ended).present.errors, 0, 'one that filled most of the history')
   const windows = [http(100, 0), http(100, 100), http(100, 0), http(100, 0)]
   const young = windows.reduce<History>((all, one, i) => recordSample(all, 'old', one, i), [])
-  t.alike(baselineOf(young, 'old'), http(300, 0), 'an outage within the first two minutes')
+  t.alike(
+    baselineOf(young, 'old').routes,
+    http(300, 0).routes,
+    'an outage within the first two minutes'
+  )
 })
 
 test('an outage that comes and goes is one incident, whenever it begins', (t) => {

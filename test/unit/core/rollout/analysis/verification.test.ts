@@ -1,10 +1,10 @@
 import test from 'brittle'
 import { MINUTE } from '../../../../../lib/core/base/units.ts'
 import { analysisView } from '../../../../../lib/core/rollout/analysis/view.ts'
-import { describeVerification } from '../../../../../lib/core/rollout/analysis/verification.ts'
 import { newRelease } from '../../../../support/core/analysis.ts'
 import { playVerify, runVerifyHistory } from '../../../../support/histories/verify-history.ts'
 import { seedFor } from '../../../../support/publisher/simulation.ts'
+import { describeVerification } from '../../../../../lib/core/rollout/analysis/checks/verify.ts'
 
 const idle = { outageMs: 0, requestsPerWindow: 0, runMs: 0, canRollBack: true }
 
@@ -32,7 +32,7 @@ test('a test that no version has passed ends the release, and says what is unkno
     'verify.run exited with code 1: an outage, or a test that the old version cannot pass'
   )
   const longest = { ...analysis.verification!, failure: 'did not finish within 3600 s' }
-  t.ok(describeVerification(longest).length <= 96, "it fits a node's status")
+  t.ok(describeVerification({ verification: longest }).length <= 96, "it fits a node's status")
 })
 
 test('an outage that does not end never fails the release', (t) => {

@@ -1,0 +1,444 @@
+/** Gives each window to the declared checks, and their facts to the table of blame. */
+import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
+import { hasPassed, regress, type Analysis } from '../../analysis.ts'
+import {
+  actionOf,
+  attribute,
+  attributeWithoutRollback,
+  judge,
+  withFirstAnswer,
+  type Recovery
+} from '../../attribution.ts'
+import {
+  blameFor,
+  goesBack,
+  isIgnored,
+  type Observation,
+  type AnalysisContext
+} from '../../blame.ts'
+import { awaitTest, noMembers } from '../../turns.ts'
+import {
+  followsReadings,
+  hasOpenPause,
+  startSlack,
+  withoutMeaninglessLevels,
+  beginDeclared,
+  declaredFormat,
+  type DeclaredChecks
+} from './checks.ts'
+import { awaitOldRise, awaitRise } from './missing-rise.ts'
+import { beginPeerCheck, isRoundDue, observeRound } from './peer-test.ts'
+import { collectFacts, unobserved, usualLagMs, wholePauseMs } from './progress-facts.ts'
+import { isLevel, judgeProgress, needsAnswers, type ProgressCheck } from './progress-verdict.ts'
+import {
+  boundedGraceMs,
+  hasFallen,
+  needsTrends,
+  observeReading,
+  onOldVersion,
+  recentValue,
+  type ReadingCheck,
+  type ReadingWindow
+} from './readings.ts'
+import { attributeStandstill, followStandstill, withEarlierStandstill } from './standstill.ts'
+import { describePeerFailure, describeProgress, describeReading, declaredNotes } from './text.ts'
+import { sharedTrend } from './usual-readings.ts'
+import {
+  aged,
+  allTrends,
+  isAccepted,
+  isExempt,
+  judgeWorseReading,
+  withoutWorseReading
+} from './worse-reading.ts'
+import * as json from '../../../../records/json-format.ts'
+import { assert } from '../../../../base/assert.ts'
+import {
+  describeRegression,
+  findingName,
+  isSameFinding,
+  metricFinding,
+  type Finding
+} from '../../finding.ts'
+import type { Check, CheckWindow } from '../check.ts'
+import { noAnswers, type PeerAnswers } from './answers.ts'
+
+/** Null unless `ota.json` has `verify.peer` or a reading with `bad`. */
+const format = json.struct({ declared: json.orNull(declaredFormat) })
+
+type DeclaredState = json.Infer<typeof format>
+
+declare module '../../analysis.ts' {
+  interface CheckStates extends DeclaredState {}
+}
+
+export const declaredCheck: Check<DeclaredState> = {
+  format,
+  begin: ({ declaration: given, retried }, settings) => ({
+    declared: given && beginDeclared(given.wanted, given.old, retried?.declared ?? null, settings)
+  }),
+  observe: (analysis, window, settings) =>
+    analysis.declared
+      ? checkDeclared(analysis, withAnswers(window), settings, window.context)
+      : analysis,
+  notes: ({ declared }) => declaredNotes(declared),
+  isWatching: (analysis) => hasOpenPause(analysis) || followsReadings(analysis),
+  needsShortWindows: followsReadings,
+  end: ({ declared }) => ({ declared: declared && { ...declared, worse: null, isAwaited: false } }),
+  regressions: {
+    isOwn: ({ declared }) => Boolean(declared?.finding),
+    follow: ({ declared, ...rest }, window, settings) => {
+      assert(declared !== null, 'a declared check has made the finding')
+      return attributeDeclared({ ...rest, declared }, withAnswers(window), settings, window.context)
+    },
+    describe: ({ declared }, finding) => describeRegression(findingName(finding), declared?.finding)
+  }
+}
+
+function withAnswers({ answers = noAnswers, durationMs, sample }: CheckWindow): DeclaredWindow {
+  return { ...answers, durationMs, sample }
+}
+
+/** Its sample is of the version that serves. */
+type DeclaredWindow = PeerAnswers & Omit<ReadingWindow, 'startGraceMs'>
+
+interface Regression {
+  readonly finding: Finding
+  readonly text: string
+}
+
+export interface Questions {
+  readonly testers: readonly string[]
+  readonly trends: boolean
+  /** The time between requests for the progress of other nodes; null if none is needed. */
+  readonly progressEveryMs: number | null
+}
+
+/** What the node must ask other nodes now. */
+export function questionsOf(analysis: Analysis): Questions {
+  const { state, declared, watchMs } = analysis
+  const isPeerFinding = analysis.finding?.kind === 'peer-test'
+  const {
+    peers = null,
+    readings = [],
+    progress = [],
+    finding = null,
+    oldVersionMs = null
+  } = declared ?? {}
+  const isOld = (state === 'verifying' || state === 'outage') && oldVersionMs !== null
+  const isKept = state === 'regressed' && finding !== null
+  const isJudging = state === 'measuring' || isKept || (isOld && !isPeerFinding)
+  const isFollowed = hasPassed(analysis) && followsReadings(analysis)
+  const isCompared = state === 'measuring' || isKept || watchMs > 0 || isFollowed
+  const isTested = state === 'measuring' || (isPeerFinding && (isOld || isKept))
+  return {
+    testers:
+      isTested && peers !== null && isRoundDue(peers)
+        ? peers.testers.filter((key) => !peers.last.passed.includes(key))
+        : [],
+    trends: isCompared && readings.some((one) => needsTrends(one) || hasFallen(one)),
+    progressEveryMs: isJudging ? (progress[0]?.spanMs ?? null) : watchedEveryMs(analysis, progress)
+  }
+}
+
+/** All nodes are watched at once, and a slow chain is usually in a pause, so the watch asks seldom. */
+function watchedEveryMs(analysis: Analysis, progress: readonly ProgressCheck[]): number | null {
+  const isWatched = hasPassed(analysis) && (analysis.watchMs > 0 || hasOpenPause(analysis))
+  return isWatched ? (progress.find(needsAnswers)?.graceMs ?? null) : null
+}
+
+/**
+ * The grace time after a start, going by the nodes that have accepted the release. One of them may be
+ * faulty or lying, so the longest time counts only while no other node names one.
+ */
+function startGraceOf(
+  { isFirstNode }: Pick<Analysis, 'isFirstNode'>,
+  { progress, areTrusted }: PeerAnswers,
+  settings: AnalysisSettings
+): number {
+  // Among members, the reports show that no node has accepted it.
+  if (isFirstNode && areTrusted) return 0
+  const claims = (progress ?? []).filter(({ isControl, startMs }) => !isControl && startMs > 0)
+  const [longestMs = 0, secondMs = longestMs] = claims
+    .map(({ startMs }) => startMs)
+    .toSorted((a, b) => b - a)
+  return boundedGraceMs(startSlack * secondMs, settings)
+}
+
+/**
+ * Nodes without a result give no trends, but they do say that their reading stands still. That explains
+ * a counter's level, and a gauge that the app offers only from its first signature.
+ */
+function isStill(progress: readonly ProgressCheck[], level: ReadingCheck): boolean {
+  return progress.some(
+    ({ name, isGauge, value, isPauseShared, pauseMs, spanMs }) =>
+      name === level.name && (!isGauge || value === null) && isPauseShared && pauseMs >= spanMs
+  )
+}
+
+function observe(
+  { declared, isFirstNode }: { readonly declared: DeclaredChecks; readonly isFirstNode: boolean },
+  window: DeclaredWindow,
+  settings: AnalysisSettings,
+  extendWait = (check: ProgressCheck): ProgressCheck => awaitOldRise(check, settings)
+): DeclaredChecks {
+  const startGraceMs = startGraceOf({ isFirstNode }, window, settings)
+  const seen = { ...window, isFirstNode, startGraceMs }
+  const progress = declared.progress.flatMap((before) => {
+    const { facts, others } = collectFacts(before, window)
+    const check = withEarlierStandstill({ ...before, ...facts }, declared.progress)
+    if (isLevel(facts)) return []
+    return extendWait({ ...check, state: judgeProgress(check, others, seen, settings) })
+  })
+  const readings = withoutMeaninglessLevels(declared.readings, progress).map((check) => {
+    const gauge = progress.find(({ name, isGauge }) => name === check.name && isGauge)
+    // The last height that a node signed can be zero until its first duty.
+    const dutyMs = gauge === undefined ? 0 : check.graceMs + usualLagMs(gauge)
+    const own = { ...seen, startGraceMs: Math.max(startGraceMs, dutyMs) }
+    if (!window.areTrusted) return observeReading(check, own)
+    if (isStill(progress, check)) return { ...observeReading(check, own), state: 'shared' as const }
+    // The mean needs time to recover from a standstill.
+    const hasResumed = isStill(declared.progress, check)
+    return observeReading(hasResumed ? { ...check, unpassedMs: 0 } : check, own)
+  })
+  const peers = declared.peers && observeRound(declared.peers, window, settings)
+  return { ...declared, readings, progress, peers }
+}
+
+/** Takes a window of the new version, while no regression is known. */
+export function checkDeclared(
+  before: Analysis,
+  seen: DeclaredWindow,
+  settings: AnalysisSettings,
+  context: AnalysisContext
+): Analysis {
+  if (before.declared === null) return before
+  const suspends = !isExempt(seen, context)
+  const window = suspends ? seen : { ...seen, trends: allTrends(seen) }
+  const node = { ...before, isFollower: window.isFollower }
+  const observed = observe({ ...before, declared: before.declared }, window, settings, (check) =>
+    awaitRise(check, node, settings, context)
+  )
+  const checks = {
+    ...withoutUnreadable(observed, window),
+    isAwaited: suspends && !context.isCompleted,
+    ...(isIgnored('metric', context) && { readings: [], progress: [] }),
+    ...(isIgnored('peer-test', context) && { peers: null })
+  }
+  const { row: answer, worse } =
+    judgeWorseReading({ ...before, declared: checks }, window, context) ?? {}
+  const listed = { ...checks, worse: suspends ? (worse ?? null) : null }
+  const declared = answer?.action === 'continue' ? withoutWorseReading(listed) : listed
+  const analysis = { ...before, declared, waitedMs: null }
+  const fail = ({ finding, text }: Regression): Analysis =>
+    withFirstAnswer(
+      regress({ ...analysis, declared: { ...declared, finding: text, standstill: null } }, finding),
+      context
+    )
+  if (declared.peers?.state === 'failed')
+    return fail({ finding: { kind: 'peer-test' }, text: describePeerFailure(declared.peers) })
+  const isDue = answer?.action === 'test-previous'
+  const found = findRegression(analysis, { ...window, context, isDue }, settings)
+  if (found === null) {
+    const decided =
+      worse || before.declared.worse ? { ...analysis, decidedBy: answer?.name } : analysis
+    const confirmed = { ...decided, declared: { ...declared, unconfirmed: null } }
+    return followStandstill(confirmed, startGraceOf(before, window, settings), settings, context)
+  }
+  if (isDue && goesBack(fail(found), context))
+    return awaitTurn({ ...before, declared }, window, context) ?? fail(found)
+  const row = window.isFollower ? blameFor('metric', { of: 'follower' }, context) : null
+  if (row?.action !== 'continue') return fail(found)
+  const unconfirmed = `${findingName(found.finding)} looks worse on this follower (${found.text})`
+  return { ...analysis, decidedBy: row.name, declared: { ...declared, unconfirmed } }
+}
+
+/** The analysis of a node that leaves the test of the old version to another member; null in its own turn. */
+function awaitTurn(
+  analysis: Analysis & { readonly declared: DeclaredChecks },
+  { durationMs }: DeclaredWindow,
+  context: AnalysisContext
+): Analysis | null {
+  const failed = analysis.declared.readings.filter(({ state }) => state === 'failed')
+  const lastedMs = Math.max(...failed.map(({ unpassedMs }) => unpassedMs))
+  const checkMs = Math.max(...failed.map(({ graceMs, spanMs }) => graceMs + spanMs))
+  const symptom = { lastedMs, durationMs, checkMs }
+  const { row, waiting } = awaitTest(analysis, symptom, context.members?.() ?? noMembers)
+  return row.action === 'wait' ? waiting : null
+}
+
+/** A page that is too large for the node says nothing about the release, so its readings are not compared. */
+function withoutUnreadable(declared: DeclaredChecks, { unread = [] }: PeerAnswers): DeclaredChecks {
+  const { readings, progress, uncompared, faults } = declared
+  const lost = unread.filter(
+    ({ name, exceedsLimit }) =>
+      exceedsLimit === true &&
+      [...readings, ...progress].some((check) => check.name === name && check.state === 'failed')
+  )
+  const isKept = ({ name }: { readonly name: string }) => !lost.some((one) => one.name === name)
+  return {
+    ...declared,
+    readings: readings.filter(isKept),
+    progress: progress.filter(isKept),
+    uncompared: [...uncompared, ...lost.map(({ name }) => name)],
+    faults: [...lost.map((one) => ({ check: metricFinding(one), cause: one.cause })), ...faults]
+  }
+}
+
+interface Ruling {
+  readonly context: AnalysisContext
+  /** The table of blame wants the old version tested for a reading that stays worse. */
+  readonly isDue: boolean
+}
+
+function findRegression(
+  analysis: Analysis & { readonly declared: DeclaredChecks },
+  window: DeclaredWindow & Ruling,
+  settings: AnalysisSettings
+): Regression | null {
+  const { readings, progress } = analysis.declared
+  const worse = readings.find((check) => hasRegressed(check, analysis, window, settings))
+  const regression = (check: { readonly name: string }, text: string): Regression => {
+    const cause = window.unread?.find(({ name }) => name === check.name)?.cause
+    return { finding: metricFinding(check), text: cause === undefined ? text : `${text}: ${cause}` }
+  }
+  if (worse !== undefined) return regression(worse, describeReading(worse))
+  const stalled = progress.find(({ state }) => state === 'failed')
+  return stalled ? regression(stalled, describeProgress(stalled)) : null
+}
+
+function hasRegressed(
+  check: ReadingCheck,
+  analysis: Analysis,
+  { trends, areTrusted, isFollower, context, isDue }: PeerAnswers & Ruling,
+  { periodMs }: AnalysisSettings
+): boolean {
+  const { state, name, bad, unpassedMs, graceMs } = check
+  if (state === 'failed' && !isExempt({ isFollower }, context)) return isDue
+  // The whole fleet is watched at once, so only a difference from other nodes is a finding.
+  if (hasPassed(analysis) && analysis.declared?.unconfirmed === null)
+    return state === 'failed' && sharedTrend(trends ?? [], name, bad) !== null
+  if (state !== 'shared') return state === 'failed'
+  const isBelieved = areTrusted || unpassedMs < (analysis.isFirstNode ? periodMs : graceMs)
+  const seen: Observation = isBelieved
+    ? { of: 'old-nodes-too' }
+    : { of: 'new-version', symptom: 'present' }
+  return blameFor('metric', seen, context).fault !== 'outage'
+}
+
+/** Takes a window after one of these checks has found a regression. */
+function attributeDeclared(
+  before: Analysis & { readonly declared: DeclaredChecks },
+  window: DeclaredWindow,
+  settings: AnalysisSettings,
+  context: AnalysisContext
+): Analysis {
+  const elapsedMs = before.elapsedMs + window.durationMs
+  if (before.state === 'regressed') {
+    const declared = observe(before, { ...window, trends: allTrends(window) }, settings)
+    const result = resultOf(declared, before.finding)
+    const next = attributeWithoutRollback(
+      { ...before, declared, elapsedMs },
+      result === 'untested' ? 'recovered' : recoveryOf(result),
+      settings,
+      { ...context, failsOnOldNodes: result === 'shared' }
+    )
+    if (next.finding !== null) return next
+    return { ...next, declared: { ...declared, finding: null, standstill: null } }
+  }
+  const { oldVersionMs } = before.declared
+  const checks = oldVersionMs === null ? forOldVersion(before.declared) : before.declared
+  const declared = {
+    ...observe({ ...before, declared: checks }, { ...window, trends: [] }, settings),
+    worse: aged(checks.worse, window.durationMs),
+    oldVersionMs: (oldVersionMs ?? 0) + window.durationMs
+  }
+  const analysis = { ...before, declared, elapsedMs }
+  if (before.state === 'outage' && isAccepted(analysis, context)) {
+    const accepted = { ...analysis, declared: withoutWorseReading(declared) }
+    return judge(accepted, { oldVersion: 'fails', isWaived: true }, context)
+  }
+  const afterStandstill = attributeStandstill(analysis, settings, context)
+  if (afterStandstill !== null) return afterStandstill
+  const result = resultOf(declared, before.finding)
+  const kind = before.finding?.kind === 'peer-test' ? 'peer-test' : 'metric'
+  if (result === 'untested' || result === 'unknown' || isIgnored(kind, context))
+    return judge(analysis, { oldVersion: 'unclear', course: 'lasting' }, context)
+  // A slow chain can take longer than a period to show anything, and its check has a limit of its own.
+  if (before.state === 'verifying' && awaitsRise(declared, before.finding))
+    return { ...analysis, elapsedMs: before.elapsedMs }
+  if (result === 'passed' || elapsedMs < settings.periodMs || before.state !== 'outage')
+    return attribute(
+      analysis,
+      result === 'shared' ? 'affected' : recoveryOf(result),
+      settings,
+      context
+    )
+  const next = judge(
+    analysis,
+    { oldVersion: 'fails', course: 'lasting', isDeclared: true },
+    context
+  )
+  if (actionOf(next) !== 'new-readings') return next
+  const readings = declared.readings.flatMap((check) => withNewUsual(check) ?? [])
+  return { ...next, declared: { ...declared, readings } }
+}
+
+type Result = ReadingCheck['state'] | ProgressCheck['state'] | 'untested'
+
+const resultsWorstFirst: readonly Result[] = [
+  'failed',
+  'shared',
+  'unknown',
+  'worse',
+  'pending',
+  'passed'
+]
+
+/** The result of the check behind `finding`. A reading with two checks must pass both. */
+function resultOf({ peers, readings, progress }: DeclaredChecks, finding: Finding | null): Result {
+  if (finding?.kind === 'peer-test') return peers?.state ?? 'untested'
+  const rising = progress.filter(({ usual }) => usual.kind !== 'unproven')
+  const checks = [...readings, ...rising].filter((check) =>
+    isSameFinding(metricFinding(check), finding)
+  )
+  return (
+    resultsWorstFirst.find((result) => checks.some(({ state }) => state === result)) ?? 'untested'
+  )
+}
+
+function awaitsRise(declared: DeclaredChecks, finding: Finding | null): boolean {
+  const isPending = (check: ProgressCheck): boolean =>
+    isSameFinding(metricFinding(check), finding) && check.state === 'pending'
+  return resultOf(declared, finding) === 'pending' && declared.progress.some(isPending)
+}
+
+function recoveryOf(result: Result): Recovery {
+  if (result === 'passed') return 'recovered'
+  return result === 'failed' ? 'affected' : null
+}
+
+/** The old version must pass with the testers that failed, and do clearly better in a reading. */
+function forOldVersion(declared: DeclaredChecks): DeclaredChecks {
+  const { peers } = declared
+  const readings = declared.readings.map(onOldVersion)
+  const progress = declared.progress.map((check) => ({
+    ...check,
+    ...unobserved,
+    state: 'pending' as const,
+    isOverdue: false,
+    abstains: false,
+    earlierPauseMs: check.name === declared.standstill ? wholePauseMs(check) : 0
+  }))
+  if (peers?.state !== 'failed') return { ...declared, readings, progress }
+  const testers = peers.last.addressFailure === null ? peers.last.failed : peers.testers
+  return { ...declared, readings, progress, peers: beginPeerCheck(testers, peers.graceMs) }
+}
+
+/** What the old version still shows a period after its restart is the value to compare with. */
+function withNewUsual(check: ReadingCheck): ReadingCheck | null {
+  const usual = recentValue(check)
+  if (check.state === 'passed') return check
+  if (usual === null || (usual === 0 && check.bad === 'down')) return null
+  return { ...check, usual, worst: usual }
+}

@@ -1,0 +1,228 @@
+/** What other nodes say about a reading that only rises. Each result needs a majority of them. */
+import { lowerMedian } from '../../../../base/collections.ts'
+import { SECOND } from '../../../../base/units.ts'
+import { commonModulus, valueAt, type Position } from './position.ts'
+
+/** One node's account of one reading. */
+export interface Progress {
+  /** The last digits of a gauge; null for a counter. */
+  readonly position: Position | null
+  /** How long ago it rose, latest first. */
+  readonly agesMs: readonly number[]
+}
+
+export interface ProgressAnswer {
+  /** Whether that node runs another release than the one in question. */
+  readonly isControl: boolean
+  /** If it has accepted that release: the time that its slowest reading needed after the start. */
+  readonly startMs: number
+  /** The time since the answer arrived. It is not included in the ages of the rises. */
+  readonly ageMs: number
+  readonly readings: ReadonlyMap<string, Progress>
+}
+
+/** An account whose value has its leading digits again. */
+interface Account extends Pick<Progress, 'agesMs'> {
+  readonly value: number | null
+}
+
+export interface OtherNodes {
+  /** How many have given an account of the reading. */
+  readonly answers: number
+  /** Whether they follow one source, such as a chain, and not a demand of their own. */
+  readonly areInStep: boolean
+  /** Whether they rise at different times. With few rises, neither this nor `areInStep` may be known. */
+  readonly areIndependent: boolean
+  /** For a gauge on whose value they agree: the value that most of them have reached. */
+  readonly value: number | null
+  /** How far a value can be from `value`, and still agree with it. */
+  readonly margin: number
+  /** Whether each has a value of its own, as with a total since the start. */
+  readonly haveOwnValues: boolean
+  /** Whether most of them have risen since this node's version started. */
+  readonly haveRisenSinceStart: boolean
+  /** Whether most of them have risen since this node last did, on either version. */
+  readonly haveRisen: boolean
+  /** Whether most of them rose during this node's pause, and not just now. */
+  readonly haveGoneAhead: boolean
+  /** Whether most of them rose during this node's pause, and long enough ago for it to have followed. */
+  readonly haveAdvanced: boolean
+  /** Whether at least half of them did. That is enough to confirm a pause that is far too long. */
+  readonly haveHalfAdvanced: boolean
+  /** Whether most of them had not risen for most of this node's pause when they answered. */
+  readonly standStill: boolean
+  /** Whether this node's pause was still too short for their answers to show a standstill. */
+  readonly answeredTooEarly: boolean
+}
+
+/** A node notices a rise within a minute, and its cause takes some seconds to reach all nodes. */
+export const toleranceMs = 70 * SECOND
+/**
+ * One rise can be lost in a restart of the app. A fast reading fills the list of rises within minutes, so
+ * many of them count whatever their age.
+ */
+const missedRises = { old: 2, any: 8 }
+/** A node without an analysis records its readings every 30 seconds under any plan, and can be late. */
+const idleWindowMaxMs = 40 * SECOND
+/** One node alone may be faulty or lying. */
+const answersNeeded = 2
+/** The highest chance that independent nodes rose as closely together as the answers say. */
+const coincidenceMax = 1e-3
+/** The nodes that the others are compared with in turn, in case one is faulty. */
+const referencesMax = 3
+
+/** How far the values of two nodes that are in step can differ, as a share of the value or of the modulus. */
+const marginShare = { ofValue: 1 / 1_000, ofModulus: 1 / 100 }
+/** Nodes of one chain differ by so many blocks at any pace. */
+export const marginMin = 2
+
+interface OwnPause {
+  readonly isGauge: boolean
+  /** The time for which the running version has not risen, and the same including the version before it. */
+  readonly pauseMs: number
+  readonly wholePauseMs: number
+  readonly ageMs: number
+  readonly graceMs: number
+  readonly spanMs: number
+  /** The highest value of the gauge that this node has seen, here or on other nodes. */
+  readonly knownValue: number
+}
+
+export function compareProgress(
+  answers: readonly ProgressAnswer[],
+  name: string,
+  own: OwnPause
+): OtherNodes {
+  const { isGauge, pauseMs, wholePauseMs, ageMs: ownAgeMs, graceMs, spanMs } = own
+  const { nodes, margin } = accountsOf(answers, name, own)
+  const haveSameValue = (some: readonly Account[]): boolean => {
+    const median = majorityValue(some)
+    const near = some.filter((one) => one.value !== null && Math.abs(one.value - median) <= margin)
+    return isMajority(near, some)
+  }
+  const risen = nodes.filter(({ agesMs }) => agesMs.length > 0)
+  const value = isMajority(risen, nodes) && haveSameValue(nodes) ? majorityValue(nodes) : null
+  // Rare scrapes make the span longer, and delay each node's notice of a rise.
+  const delayMs = Math.max(toleranceMs, spanMs)
+  const haveRisenWithin = (ms: number): boolean =>
+    isMajority(
+      nodes.filter(({ agesMs: [lastMs = Infinity] }) => lastMs < ms),
+      nodes
+    )
+  const advanced = nodes.filter(({ agesMs }) => {
+    const missed = agesMs.filter((ms) => ms < pauseMs - delayMs)
+    return missed.length >= (missed.some((ms) => ms >= graceMs) ? missedRises.old : missedRises.any)
+  })
+  const slackMs = Math.min(toleranceMs, spanMs)
+  const ahead = nodes.filter(({ agesMs }) =>
+    agesMs.some((ms) => ms >= slackMs && ms < wholePauseMs - slackMs)
+  )
+  // A reading that rises all the time is recorded once in a window, and a gauge once in two.
+  const recordedEveryMs = Math.max(spanMs / 2, idleWindowMaxMs) * (isGauge ? 2 : 1)
+  const still = nodes.filter(({ ageMs, agesMs: [lastMs = Infinity] }) => {
+    const [theirPauseMs, pauseThenMs] = [lastMs - ageMs, wholePauseMs - ageMs]
+    return pauseThenMs > 0 && theirPauseMs > Math.max(pauseThenMs / 2, recordedEveryMs)
+  })
+  // A node that watches a release has long windows, and records its last rise that much later.
+  const neededPauseMs =
+    recordedEveryMs + Math.max(idleWindowMaxMs, (spanMs / 2) * (isGauge ? 2 : 1))
+  const valued = nodes.filter((node) => node.value !== null)
+  const chance = chanceOfSameRises(nodes)
+  return {
+    answers: nodes.length,
+    areInStep: value !== null || chance <= coincidenceMax,
+    areIndependent: chance === Infinity && nodes.length >= answersNeeded,
+    value,
+    margin,
+    haveOwnValues: valued.length >= answersNeeded && !haveSameValue(valued),
+    haveRisenSinceStart: haveRisenWithin(ownAgeMs),
+    haveRisen: haveRisenWithin(wholePauseMs - delayMs),
+    haveGoneAhead: isMajority(ahead, nodes),
+    haveAdvanced: isMajority(advanced, nodes),
+    haveHalfAdvanced: advanced.length > 0 && 2 * advanced.length >= nodes.length,
+    standStill: 2 * still.length > nodes.length,
+    answeredTooEarly:
+      nodes.length > 0 && nodes.every(({ ageMs }) => wholePauseMs - ageMs < neededPauseMs)
+  }
+}
+
+/** A member whose reading has never risen, such as one without keys, says nothing about those of the others. */
+export function answersAbout(
+  answers: readonly ProgressAnswer[],
+  name: string
+): readonly (Progress & Pick<ProgressAnswer, 'isControl' | 'ageMs'>)[] {
+  const all = answers.flatMap(({ isControl, ageMs, readings }) => {
+    const progress = readings.get(name)
+    return progress ? { ...progress, isControl, ageMs } : []
+  })
+  const risen = all.filter(({ agesMs }) => agesMs.length > 0)
+  return risen.length > 0 ? risen : all
+}
+
+/** The accounts that count, and the margin within which their values agree. */
+function accountsOf(
+  answers: readonly ProgressAnswer[],
+  name: string,
+  { wholePauseMs, knownValue }: OwnPause
+): {
+  readonly nodes: readonly (Account & Pick<ProgressAnswer, 'ageMs'>)[]
+  readonly margin: number
+} {
+  const all = answersAbout(answers, name)
+  // Nodes with the same release may have the same fault.
+  const controls = all.filter(({ isControl }) => isControl)
+  const counted = controls.length >= answersNeeded ? controls : all
+  const modulus = commonModulus(counted.map(({ position }) => position))
+  const nodes = counted.map(({ position, ageMs, agesMs }) => {
+    // A node that stopped rising before this one did is more likely behind it than far ahead.
+    const hasStoppedFirst = (agesMs[0] ?? Infinity) > wholePauseMs + toleranceMs
+    const from = knownValue - (modulus * (hasStoppedFirst ? 3 : 1)) / 4
+    return {
+      ageMs,
+      value: valueAt(position, modulus, from),
+      agesMs: agesMs.map((ms) => ms + ageMs)
+    }
+  })
+  const isMoving = counted.some(({ agesMs: [lastMs = Infinity] }) => lastMs < 2 * toleranceMs)
+  const ofModulus = isMoving ? modulus * marginShare.ofModulus : 0
+  const margin = modulus === Infinity ? majorityValue(nodes) * marginShare.ofValue : ofModulus
+  return { nodes, margin: Math.max(marginMin, margin) }
+}
+
+function isMajority(some: readonly Account[], all: readonly Account[]): boolean {
+  return some.length >= answersNeeded && 2 * some.length > all.length
+}
+
+/** The highest value that more than half of the nodes have reached. */
+function majorityValue(nodes: readonly Account[]): number {
+  return lowerMedian(nodes.map(({ value }) => value ?? 0)) ?? 0
+}
+
+/** The chance that independent nodes rise as closely together; `Infinity` unless most nodes do. */
+function chanceOfSameRises(nodes: readonly Account[]): number {
+  const chances = nodes.slice(0, referencesMax).map((reference) => {
+    const matching = nodes.filter(({ agesMs }) => haveSameRises(reference.agesMs, agesMs))
+    if (!isMajority(matching, nodes)) return Infinity
+    return Math.min(1, coincidence(reference.agesMs)) ** (matching.length - 1)
+  })
+  return Math.min(...chances)
+}
+
+/** Twice the chance that as many rises at random times lie near these. The factor allows for choosing nodes. */
+function coincidence(agesMs: readonly number[]): number {
+  const gapsMs = agesMs.map((ms, index) => ms - (agesMs[index - 1] ?? 0))
+  const nearMs = gapsMs.reduce((sum, ms) => sum + Math.min(ms, 2 * toleranceMs), 0)
+  const separate = gapsMs.filter((ms) => ms > toleranceMs).length
+  return 2 * (nearMs / Math.max(1, agesMs.at(-1) ?? 0)) ** separate
+}
+
+/** Compares the time that both lists cover. A restart can add or shift one rise in eight. */
+function haveSameRises(a: readonly number[], b: readonly number[]): boolean {
+  const oldestMs = Math.min(a.at(-1) ?? 0, b.at(-1) ?? 0) + toleranceMs
+  const isMatched = (own: readonly number[], other: readonly number[]): boolean => {
+    const compared = own.filter((ms) => ms > toleranceMs && ms <= oldestMs)
+    const missing = compared.filter((ms) => other.every((at) => Math.abs(at - ms) > toleranceMs))
+    return 2 * compared.length + 1 >= own.length && 8 * missing.length <= compared.length
+  }
+  return b.length > 0 && isMatched(a, b) && isMatched(b, a)
+}

@@ -1,0 +1,73 @@
+/** Turns the testers' results of `verify.peer` into one. It only states facts. */
+import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
+
+export const testersMax = 3
+/** One tester alone may be faulty, cut off or lying. */
+const failuresNeeded = 2
+const windowsBetweenRounds = 3
+
+/** The testers' keys, by their result. One that declined or did not answer is in neither list. */
+export interface PeerRound {
+  readonly passed: readonly string[]
+  readonly failed: readonly string[]
+  /** How this node's own `address` command failed. */
+  readonly addressFailure: string | null
+}
+
+export const emptyRound: PeerRound = { passed: [], failed: [], addressFailure: null }
+
+export const peerStates = ['pending', 'passed', 'failed', 'untested'] as const
+
+export interface PeerCheck {
+  /** The members whose test of this node passed before the upgrade. */
+  readonly testers: readonly string[]
+  readonly state: (typeof peerStates)[number]
+  /** The time that a version gets to pass, for example by finding peers. */
+  readonly graceMs: number
+  readonly ageMs: number
+  /** The time until the next round. */
+  readonly waitMs: number
+  readonly hasFailedRound: boolean
+  readonly last: PeerRound
+}
+
+export function beginPeerCheck(testers: readonly string[], graceMs: number): PeerCheck {
+  const state = testers.length === 0 ? 'untested' : 'pending'
+  return { testers, state, graceMs, ageMs: 0, waitMs: 0, hasFailedRound: false, last: emptyRound }
+}
+
+export function isRoundDue({ state, waitMs }: PeerCheck): boolean {
+  return (state === 'pending' || state === 'failed') && waitMs === 0
+}
+
+/** `round` is one that has ended during the window. */
+export function observeRound(
+  before: PeerCheck,
+  { durationMs, round }: { readonly durationMs: number; readonly round: PeerRound | null },
+  { windowMs }: AnalysisSettings
+): PeerCheck {
+  const { testers, graceMs } = before
+  const ageMs = before.ageMs + durationMs
+  if (round === null || !isRoundDue(before))
+    return { ...before, ageMs, waitMs: Math.max(0, before.waitMs - durationMs) }
+  // A pass stays, or one liar would get a majority with another tester's first mishap.
+  const passed = testers.filter(
+    (key) => round.passed.includes(key) || before.last.passed.includes(key)
+  )
+  const failed = testers.filter((key) => round.failed.includes(key) && !passed.includes(key))
+  const isFailure = round.addressFailure !== null || failed.length >= failuresNeeded
+  const check = {
+    ...before,
+    ageMs,
+    waitMs: Math.max(windowsBetweenRounds * windowMs, ageMs / 10),
+    hasFailedRound: before.hasFailedRound || isFailure,
+    last: { ...round, passed, failed }
+  }
+  if (2 * passed.length > testers.length) return { ...check, state: 'passed' }
+  if (ageMs < graceMs) return check
+  if (isFailure) return { ...check, state: 'failed' }
+  // A lost answer must not end a test that was failing.
+  if (check.hasFailedRound && passed.length + failed.length < testers.length && ageMs < 3 * graceMs)
+    return check
+  return { ...check, state: passed.length > failed.length ? 'passed' : 'untested' }
+}

@@ -1,0 +1,340 @@
+/**
+ * Collects the facts about a reading that only rises, such as a block height: what it has done on this
+ * node since the upgrade, and on other nodes meanwhile. `progress-verdict.ts` judges them.
+ */
+import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
+import { blockMs } from '../../baseline.ts'
+import { readingsOf, type Sample } from '../../sample.ts'
+import { changeOf, noMovement, type Movement, type Movements } from './movement.ts'
+import { denseGapMs, oldStandingOf, type OldStanding } from './old-standing.ts'
+import {
+  compareProgress,
+  marginMin,
+  type OtherNodes,
+  type ProgressAnswer
+} from './peer-progress.ts'
+import { spanOf, type DeclaredReading } from './readings.ts'
+import {
+  hasAlwaysRisen,
+  longPauseMs,
+  standstillMs,
+  unusualPauseMs,
+  usualProgress,
+  type UsualProgress
+} from './usual-progress.ts'
+import { meanOf } from './usual-readings.ts'
+
+/**
+ * Why the reading is taken for progress.
+ *
+ * - `declared`: `ota.json` says so.
+ * - `regular`: it rose in every block of the old version's history.
+ * - `guessed`: it has only ever risen, as a level can too.
+ */
+export const progressBases = ['declared', 'regular', 'guessed'] as const
+
+/** This node's value has been below that of the other nodes for `forMs`. The values are from the start of that time. */
+export interface Lag {
+  readonly forMs: number
+  readonly own: number
+  readonly others: number
+}
+
+/** A standstill during which this node ran the old version. */
+export interface Stop {
+  /** Its whole length, and the part of it on the old version. */
+  readonly pauseMs: number
+  readonly oldVersionMs: number
+  /** Whether the reading rose again on the old version. */
+  readonly hasEnded: boolean
+  /** Whether such a standstill had ended before it. */
+  readonly isRepeat: boolean
+}
+
+export interface ProgressFacts {
+  readonly name: string
+  readonly isGauge: boolean
+  readonly basis: (typeof progressBases)[number]
+  readonly usual: UsualProgress
+  /** The shortest time that counts as catching up. */
+  readonly spanMs: number
+  /** The time that a version gets to follow the other nodes, for example by finding peers. */
+  readonly graceMs: number
+  /** The old version's last value, and how long it had not risen by then. */
+  readonly oldValue: number
+  readonly earlierPauseMs: number
+  /** The old version had already stopped, and other nodes have not been seen to stand still too. */
+  readonly hadStopped: boolean
+  /** Null until other nodes have answered. */
+  readonly standing: OldStanding | null
+  /** The present pause was already unusual when the rollout's first node upgraded. */
+  readonly stoodBeforeUpgrades: boolean
+  /** The standstill that ended the attempt before this one. */
+  readonly lastStop: Stop | null
+  /** The earliest age of a pass. A second attempt must outlast the age at which the first stood still. */
+  readonly passFromMs: number
+  /** The gauge is a total since the app's start, so its level says nothing. */
+  readonly isTotal: boolean
+  /** The last value, and the one that most other nodes have if they agree. */
+  readonly value: number | null
+  readonly othersValue: number | null
+  readonly ageMs: number
+  /** The present pause of this version, and its longest before `hasRisen`. */
+  readonly pauseMs: number
+  readonly longestPauseMs: number
+  /** Rises up to this age belong to catching up; null until the first. */
+  readonly catchUpMs: number | null
+  readonly hasRisen: boolean
+  readonly falls: number
+  readonly lag: Lag | null
+  /** Whether other nodes have advanced during the pause, and whether they have paused too. */
+  readonly isBehind: boolean
+  readonly isPauseShared: boolean
+  /** The longest time for which the version has kept the node waiting. */
+  readonly slowestMs: number
+  /** The time after the start for which other nodes were ahead, or all nodes stood still. */
+  readonly startMs: number
+}
+
+/** The facts at the start of a version. */
+export const unobserved = {
+  value: null,
+  othersValue: null,
+  ageMs: 0,
+  pauseMs: 0,
+  longestPauseMs: 0,
+  catchUpMs: null,
+  hasRisen: false,
+  falls: 0,
+  lag: null,
+  isBehind: false,
+  isPauseShared: false,
+  slowestMs: 0,
+  startMs: 0
+} as const
+
+/** When this node enrolled as a canary of the rollout, and the first one if that was another node. */
+export interface Enrolments {
+  readonly ownMs?: number | undefined
+  readonly firstOtherMs?: number | undefined
+}
+
+/** What the node knows of one reading before its upgrade. */
+export interface ProgressRecord extends Enrolments {
+  readonly movement: Movement | undefined
+  /** The old version's. */
+  readonly blocks: readonly Sample[]
+  /** The facts from when the old version was new. */
+  readonly earlier: ProgressFacts | undefined
+  /** The old release did not declare it, so no node has a record. */
+  readonly isAdded: boolean
+}
+
+/** Null unless the reading is declared as progress, or has only ever risen. */
+export function beginFacts(
+  reading: DeclaredReading,
+  { blocks, earlier, ownMs = -Infinity, firstOtherMs, ...record }: ProgressRecord,
+  settings: AnalysisSettings
+): ProgressFacts | null {
+  const { name, bad, source, progress } = reading
+  const [isGauge, spanMs] = [source === 'gauge', spanOf(reading, settings)]
+  if (bad === 'up' || source === 'ratio' || spanMs > settings.periodMs) return null
+  const recorded = blocks.some(({ metrics }) => metrics.has(name)) ? record.movement : undefined
+  // An app without keys may not offer the reading at all.
+  if (recorded === undefined && (progress !== true || record.isAdded)) return null
+  const movement = recorded ?? noMovement
+  const graceMs = Math.max(settings.maxWarmUpMs, spanMs)
+  const { list, pauseMs: earlierPauseMs } = isGauge ? movement.asGauge : movement.asCounter
+  // An old version that has crashed gave its last reading before the node enrolled.
+  const sinceUpgradesMs = movement.seenMs - (firstOtherMs ?? Math.max(ownMs, movement.seenMs))
+  // The upgrades of other nodes may have stopped the reading here too.
+  const undisturbed = withoutLatest(blocks, sinceUpgradesMs)
+  const isRegular = [blocks, undisturbed].some((some) => hasAlwaysRisen(some, name, isGauge))
+  const basis = progress === true ? 'declared' : isRegular ? 'regular' : 'guessed'
+  // The present pause of known progress says nothing about its usual pace.
+  const paced = basis === 'guessed' ? blocks : withoutLatest(blocks, earlierPauseMs - blockMs / 2)
+  const usual = usualProgress({ name, isGauge, isDeclared: progress === true }, movement, paced)
+  if (usual === null) return null
+  // The record of a pause begins anew with each version, and this may be a second try at a fix.
+  const beganWithRise = (list.at(-1)?.atMs ?? 0) >= movement.seenMs - earlierPauseMs - spanMs
+  const inheritedMs = earlier?.catchUpMs === null && !beganWithRise ? earlier.earlierPauseMs : 0
+  return {
+    name,
+    isGauge,
+    basis,
+    usual,
+    spanMs,
+    graceMs,
+    oldValue: movement.value,
+    earlierPauseMs,
+    hadStopped: recorded === undefined || earlierPauseMs >= standstillMs({ usual, graceMs }),
+    stoodBeforeUpgrades:
+      inheritedMs + earlierPauseMs - sinceUpgradesMs >= unusualPauseMs({ usual, spanMs }),
+    standing: null,
+    lastStop: null,
+    passFromMs: 0,
+    isTotal: isGauge && movement.resetFrom !== null,
+    ...unobserved
+  }
+}
+
+function withoutLatest(blocks: readonly Sample[], ms: number): readonly Sample[] {
+  return blocks.slice(0, Math.max(0, blocks.length - Math.ceil(ms / blockMs)))
+}
+
+/** The time since the last rise of either version. */
+export function wholePauseMs({ pauseMs, earlierPauseMs, catchUpMs }: ProgressFacts): number {
+  return pauseMs + (catchUpMs === null ? earlierPauseMs : 0)
+}
+
+/** Whether it has risen at all on this version, if only to catch up. */
+export function hasMoved({ pauseMs, ageMs }: ProgressFacts): boolean {
+  return pauseMs < ageMs
+}
+
+/** Such a node may have no keys, so it has nothing to prove by the reading. */
+export function hasNeverRisen({ basis, usual, hasRisen }: ProgressFacts): boolean {
+  return basis === 'declared' && usual.gaps === 0 && !hasRisen
+}
+
+/** How much longer than the grace time the node may trail the others, going by the old version. */
+export function usualLagMs({ standing, usual: { longestPauseMs } }: ProgressFacts): number {
+  if (standing?.wasTrailing === true) return Infinity
+  // Other nodes have shared a longer pause, which a dense series of rises cannot show.
+  return longestPauseMs <= denseGapMs ? longestPauseMs : 0
+}
+
+/** Whether all nodes have paused for unusually long since the upgrades began. It may become a standstill. */
+export function mayBeStoppedByUpgrades(facts: ProgressFacts): boolean {
+  const { basis, isPauseShared, stoodBeforeUpgrades } = facts
+  const isUnusual = wholePauseMs(facts) >= unusualPauseMs(facts)
+  return basis !== 'guessed' && isPauseShared && isUnusual && !stoodBeforeUpgrades
+}
+
+/** Whether the running version is far from a value on which other nodes agree, or has stopped while they advance. */
+export function isOutOfStep(
+  reading: DeclaredReading,
+  movement: Movement,
+  answers: readonly ProgressAnswer[],
+  settings: AnalysisSettings
+): boolean {
+  const [isGauge, spanMs] = [reading.source === 'gauge', spanOf(reading, settings)]
+  const { pauseMs, longestPauseMs } = isGauge ? movement.asGauge : movement.asCounter
+  const own = { name: reading.name, isGauge, spanMs, graceMs: settings.maxWarmUpMs }
+  const standing = oldStandingOf(answers, { ...own, movement, nowMs: movement.seenMs, ageMs: 0 })
+  // The node only waits for its next duty.
+  if (standing?.wasTrailing === true && pauseMs < 2 * longestPauseMs) return false
+  const times = { pauseMs, wholePauseMs: pauseMs, ageMs: Infinity, knownValue: movement.value }
+  const others = compareProgress(answers, reading.name, { ...own, ...times })
+  const isFar = others.value !== null && Math.abs(others.value - movement.value) > 2 * others.margin
+  return isFar || (others.areInStep && others.haveAdvanced)
+}
+
+export interface FactsWindow {
+  readonly durationMs: number
+  readonly sample: Sample
+  /** Those of other nodes; null until they have had time to answer. */
+  readonly progress: readonly ProgressAnswer[] | null
+  /** The node's own record of rises, and the time by its clock. */
+  readonly record?: { readonly movements: Movements; readonly nowMs: number }
+}
+
+/** Adds a window. `others` is null until other nodes have had time to answer. */
+export function collectFacts(
+  before: ProgressFacts,
+  window: FactsWindow
+): { readonly facts: ProgressFacts; readonly others: OtherNodes | null } {
+  const own = withStanding(withValue(before, window), window)
+  const { oldValue, value, lag, othersValue } = own
+  const knownValue = Math.max(oldValue, value ?? oldValue, (lag && othersValue) ?? oldValue)
+  const pause = { ...own, wholePauseMs: wholePauseMs(own), knownValue }
+  const others = window.progress && compareProgress(window.progress, own.name, pause)
+  return { facts: withOthers(own, others, window.durationMs), others }
+}
+
+function withStanding(facts: ProgressFacts, { progress, record }: FactsWindow): ProgressFacts {
+  if (facts.standing !== null || progress === null || record === undefined) return facts
+  const movement = record.movements.get(facts.name) ?? noMovement
+  const standing = oldStandingOf(progress, { ...facts, movement, nowMs: record.nowMs })
+  const { usual, earlierPauseMs, graceMs, hasRisen } = facts
+  const hadPaused = !hasRisen && earlierPauseMs >= Math.max(graceMs, longPauseMs(usual))
+  const hadStopped = facts.hadStopped || (standing?.wasTrailing === true && hadPaused)
+  return { ...facts, standing, hadStopped }
+}
+
+function withValue(before: ProgressFacts, { durationMs, sample }: FactsWindow): ProgressFacts {
+  const { name, isGauge, spanMs, graceMs } = before
+  const value = meanOf(readingsOf(sample, name))
+  const base = isGauge ? before.value : 0
+  const change = value === null || base === null ? 0 : changeOf(base, value)
+  const ageMs = before.ageMs + durationMs
+  const pauseMs = change > 0 ? 0 : before.pauseMs + durationMs
+  // A node that was cut off for longer has more to catch up with.
+  const catchUpMs = before.catchUpMs ?? ageMs + Math.max(spanMs, Math.min(ageMs, graceMs))
+  const hasRisen = before.hasRisen || (change > 0 && ageMs >= catchUpMs)
+  // An app can offer zero until it has loaded its last value.
+  const hasResumed = change > 0 && (!isGauge || hasRisen || (value ?? 0) > before.oldValue)
+  return {
+    ...before,
+    value: value ?? before.value,
+    ageMs,
+    pauseMs,
+    longestPauseMs: hasRisen ? before.longestPauseMs : Math.max(before.longestPauseMs, pauseMs),
+    falls: before.falls + (change < 0 ? 1 : 0),
+    hasRisen,
+    stoodBeforeUpgrades: before.stoodBeforeUpgrades && !hasRisen,
+    hadStopped: before.hadStopped && !hasResumed,
+    ...(change > 0 && { catchUpMs, isPauseShared: false })
+  }
+}
+
+function withOthers(
+  before: ProgressFacts,
+  others: OtherNodes | null,
+  durationMs: number
+): ProgressFacts {
+  const { value, pauseMs, ageMs, spanMs, graceMs } = before
+  const hasRestartedLow = value !== null && value < before.oldValue / 2
+  const isTotal = before.isTotal || (hasRestartedLow && others?.haveOwnValues === true)
+  const othersValue = isTotal ? null : valueToReach(before, others)
+  const isBelow = value !== null && othersValue !== null && changeOf(value, othersValue) > 0
+  const started = before.lag ?? { forMs: -durationMs, own: value ?? 0, others: othersValue ?? 0 }
+  const lag = isBelow ? { ...started, forMs: started.forMs + durationMs } : null
+  const othersGain = (othersValue ?? 0) - started.others
+  const isSlow = isBelow && othersGain > marginMin && value - started.own < othersGain / 2
+  // A node that is always some blocks behind pauses whenever the others do.
+  const isStuck = pauseMs >= graceMs && (others?.haveGoneAhead ?? before.isBehind)
+  const limitMs = graceMs + usualLagMs(before)
+  const isBehind =
+    othersValue !== null && value !== null
+      ? (lag?.forMs ?? 0) >= limitMs && (isSlow || isStuck)
+      : pauseMs >= limitMs && !hasNeverRisen(before) && !!others?.areInStep && others.haveAdvanced
+  const isPauseShared = lag === null && !isBehind && (others?.standStill ?? before.isPauseShared)
+  const facts = { ...before, isTotal, othersValue, lag, isBehind, isPauseShared }
+  const hasMissedRise = before.catchUpMs === null && others?.areInStep === true && others.haveRisen
+  const isStarting = hasMissedRise || isLagging(facts) || mayBeStoppedByUpgrades(facts)
+  return {
+    ...facts,
+    ...(!before.hasRisen && isStarting && { startMs: ageMs }),
+    ...(isBehind && { usual: { ...before.usual, kind: 'rising' as const } }),
+    hadStopped: before.hadStopped && !isPauseShared,
+    slowestMs: Math.max(before.slowestMs, lag?.forMs ?? (isPauseShared ? 0 : pauseMs)),
+    ...(isLagging(facts) && !before.hasRisen && { catchUpMs: ageMs + spanMs })
+  }
+}
+
+/** A gauge that may be a level can differ from node to node, so only a rise of the others starts a lag. */
+function valueToReach(facts: ProgressFacts, others: OtherNodes | null): number | null {
+  if (others === null) return facts.othersValue
+  const { usual, lag, oldValue, standing } = facts
+  if (standing?.wasTrailing === true) return null
+  if (usual.kind === 'rising' || lag !== null) return others.value
+  // A short record of a slow chain has no rise either, but its value was that of the others.
+  const wasLevel = oldValue > 0 && Math.abs((others.value ?? 0) - oldValue) <= marginMin
+  return others.haveRisenSinceStart && (wasLevel || !hasNeverRisen(facts)) ? others.value : null
+}
+
+/** A shorter lag is the time that a block takes to reach all nodes. */
+function isLagging({ lag, spanMs }: ProgressFacts): boolean {
+  return lag !== null && lag.forMs >= spanMs / 2
+}

@@ -1,0 +1,64 @@
+/** All checks, and the questions that the analysis puts to each of them in turn. */
+import { cutOffCheck } from './cut-off.ts'
+import { declaredCheck } from './declared/observe.ts'
+import { processCheck } from './processes/check.ts'
+import { requestCheck, requestRegressions } from './requests/check.ts'
+import { grossCheck } from './requests/gross-check.ts'
+import { resourceCheck } from './resources.ts'
+import { verifyCheck } from './verify.ts'
+import type { Analysis, CheckStates } from '../analysis.ts'
+import type { AttemptStart, Check, CheckWindow, Regressions } from './check.ts'
+import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
+
+/** An earlier check's finding takes precedence. That of requests comes last, since it gives the pass. */
+export const checks: readonly Check[] = [
+  verifyCheck,
+  cutOffCheck,
+  grossCheck,
+  declaredCheck,
+  resourceCheck,
+  processCheck,
+  requestCheck
+]
+
+export const checkFormats = checks.flatMap(({ format }) => format ?? [])
+
+export function beginChecks(start: AttemptStart, settings: AnalysisSettings): CheckStates {
+  return Object.assign({}, ...checks.map(({ begin }) => begin?.(start, settings))) as CheckStates
+}
+
+export function observeChecks(
+  before: Analysis,
+  window: CheckWindow,
+  settings: AnalysisSettings,
+  index = 0
+): Analysis {
+  const check = checks[index]
+  if (check === undefined || before.finding !== null) return before
+  const observed = check.observe?.(before, window, settings) ?? before
+  const judged = observeChecks(observed, window, settings, index + 1)
+  return check.review?.(observed, judged, window, settings) ?? judged
+}
+
+export function endChecks(analysis: Analysis): Analysis {
+  const states = checks.map(({ end }) => end?.(analysis))
+  return Object.assign({}, analysis, ...states, { question: null }) as Analysis
+}
+
+/** Those of the check that has made the finding, which by default is that of requests. */
+export function regressionsOf(analysis: Analysis): Omit<Regressions, 'isOwn'> {
+  const owner = checks.find(({ regressions }) => regressions?.isOwn(analysis))
+  return owner?.regressions ?? requestRegressions
+}
+
+/** What blocks the rollout, in words. */
+export function holdOf(analysis: Analysis): string | null {
+  const { question, finding } = analysis
+  if (question !== null || finding !== null) return question?.text ?? null
+  return checks.reduce<string | null>((text, { hold }) => text ?? hold?.(analysis) ?? null, null)
+}
+
+/** The finding in words, without the name of a route unless that is given. */
+export function describeFinding(analysis: Analysis, route = 'one route'): string | null {
+  return analysis.finding && regressionsOf(analysis).describe(analysis, analysis.finding, route)
+}

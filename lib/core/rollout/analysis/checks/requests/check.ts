@@ -1,0 +1,184 @@
+/** The statistical check of requests and of the plan's metrics, and whether its regression is still there. */
+import { isLastAttempt } from '../../../../blame/attempts.ts'
+import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
+import { hasPassed, type Analysis, type AnalysisWindow } from '../../analysis.ts'
+import {
+  attribute,
+  attributeWithoutRollback,
+  withFirstAnswer,
+  type Recovery
+} from '../../attribution.ts'
+import { blameKindOf, type AnalysisContext } from '../../blame.ts'
+import { leastTestWindows, mayComeAndGo, recoveryWindows, steadyMs } from './gross-failure.ts'
+import { addSamples, emptySample, type Sample } from '../../sample.ts'
+import { isClearlyBeyond, type Observation } from '../../sequential-test.ts'
+import { minBadRequests } from './signal.ts'
+import { regressedSignal, signalsOf } from './signals.ts'
+import { isAbove, type Tally } from '../../usual.ts'
+import { measure, watch } from './measuring.ts'
+import { describeRequestFinding } from './words.ts'
+import { isSameFinding } from '../../finding.ts'
+import type { Check, CheckWindow, Regressions } from '../check.ts'
+
+function observe(analysis: Analysis, window: CheckWindow, settings: AnalysisSettings): Analysis {
+  return observeWindow(analysis, window, settings, window.context)
+}
+
+/** They also serve the check for a gross failure. */
+export const requestRegressions: Omit<Regressions, 'isOwn'> = {
+  follow: observe,
+  describe: describeRequestFinding
+}
+
+export const requestCheck: Check = { observe, isWatching: ({ watchMs }) => watchMs > 0 }
+
+export function observeWindow(
+  analysis: Analysis,
+  window: AnalysisWindow,
+  settings: AnalysisSettings,
+  context: AnalysisContext
+): Analysis {
+  const { state, watchMs } = analysis
+  if (state === 'measuring') return withFirstAnswer(measure(analysis, window, settings), context)
+  if (hasPassed(analysis))
+    return watchMs > 0 ? withFirstAnswer(watch(analysis, window, settings), context) : analysis
+  if (state === 'regressed') return observeWithoutRollback(analysis, window, settings, context)
+  const isRolledBack = state === 'verifying' || state === 'outage'
+  return isRolledBack ? observeOldVersion(analysis, window, settings, context) : analysis
+}
+
+function observeOldVersion(
+  before: Analysis,
+  { old, durationMs }: AnalysisWindow,
+  settings: AnalysisSettings,
+  context: AnalysisContext
+): Analysis {
+  const control = addSamples(before.control, old)
+  const [analysis, recovery] = checkRecovery(
+    { ...before, control },
+    { sample: old, durationMs },
+    settings,
+    context
+  )
+  // A migration can break the old version in another way than the outage did.
+  const isBroken = recovery === 'fails-otherwise' && context.hasReleaseCommand
+  const unclear = isBroken ? 'affected' : null
+  return attribute(analysis, recovery === 'fails-otherwise' ? unclear : recovery, settings, context)
+}
+
+/** Each recovery begins a new attempt. A regression that keeps coming back has not ended. */
+function observeWithoutRollback(
+  before: Analysis,
+  window: AnalysisWindow,
+  settings: AnalysisSettings,
+  context: AnalysisContext
+): Analysis {
+  const [analysis, recovery] = checkRecovery(
+    before,
+    { sample: window.new, durationMs: window.durationMs },
+    settings,
+    context
+  )
+  // Neither a rollback nor a question ends in a verdict, so their attempts need no limit.
+  const isAsking = analysis.question !== null
+  if (recovery !== 'recovered' || (isLastAttempt(analysis) && !isAsking))
+    return attributeWithoutRollback(analysis, null, settings, context)
+  const attempt = analysis.attempt + (context.isRollback || isAsking ? 0 : 1)
+  const next = { ...analysis, attempt, lastingFinding: null }
+  return attributeWithoutRollback(next, recovery, settings, context)
+}
+
+/**
+ * Whether requests fail in another way than in the regression. In one outage, a version with a
+ * timeout answers with an error, and a version without one does not answer.
+ */
+export function failsOtherRequests(
+  analysis: Analysis,
+  sample: Sample,
+  settings: AnalysisSettings
+): boolean {
+  return signalsOf(analysis, settings)
+    .filter(
+      ({ finding }) =>
+        blameKindOf(finding) === 'requests' && !isSameFinding(finding, analysis.finding)
+    )
+    .filter(({ route }) => route === null || route === analysis.route)
+    .map((signal) => signal.observe(sample))
+    .some((observed) => observed.bad >= minBadRequests && isClearlyBeyond(observed))
+}
+
+/**
+ * Every few windows, tells whether the regressed signal is nearer to its limit than to the
+ * regression, on a log scale. Null in between, and while a restarted version may be warming up.
+ */
+function checkRecovery(
+  before: Analysis,
+  { sample, durationMs }: { readonly sample: Sample; readonly durationMs: number },
+  settings: AnalysisSettings,
+  context: AnalysisContext
+): readonly [Analysis, Recovery | 'fails-otherwise'] {
+  const analysis = { ...before, elapsedMs: before.elapsedMs + durationMs }
+  const signal = regressedSignal(analysis, settings)
+  if (signal === null || signal.observe(sample).total === 0) return [analysis, null]
+  const recent = addSamples(analysis.recent, sample)
+  const windows = analysis.windows + 1
+  const regression = signal.observe(analysis.canary)
+  const last = signal.observe(sample)
+  const isBack = last.bad >= minBadRequests && !hasRecovered(last, regression, null)
+  const counted = { ...analysis, recent, windows }
+  const pending = [isBack ? workingSince(null, counted) : counted, null] as const
+  const now = signal.observe(recent)
+  const isTest = analysis.state === 'verifying'
+  const isQuick =
+    isTest && now.total >= minBadRequests && windows >= leastTestWindows(analysis, settings)
+  if (windows < recoveryWindows.usual && !isQuick) return pending
+  const checked = { ...analysis, recent: emptySample, windows: 0 }
+  const share = badShare(now)
+  // An unproven version has recovered once it is as it was, which may be beyond the limit.
+  const { replaced, state } = analysis
+  const isOwnFault =
+    replaced?.isProven === false && state !== 'regressed' && !context.failsOnOldNodes
+  const old = isOwnFault ? signal.observe(replaced.before) : null
+  if (hasRecovered(now, regression, old)) {
+    // On a quiet app, a minute can pass without a failure by chance.
+    if (isTest && analysis.gross?.found && now.total * badShare(regression) < minBadRequests)
+      return pending
+    if (isTest && failsOtherRequests(analysis, recent, settings))
+      return [{ ...checked, lastingFinding: null }, 'fails-otherwise']
+    if (state === 'regressed' || !mayComeAndGo(analysis, settings)) return [checked, 'recovered']
+    // Users are safe meanwhile, so the check can outlast a pause of the outage.
+    const sinceMs = analysis.gross?.worksSinceMs ?? analysis.elapsedMs - windows * settings.windowMs
+    const isSteady =
+      analysis.elapsedMs - sinceMs >= steadyMs(analysis, settings) - settings.windowMs / 2
+    return isSteady ? [checked, 'recovered'] : [workingSince(sinceMs, checked), null]
+  }
+  if (windows < recoveryWindows.usual) return pending
+  const isCold =
+    signal.duringWarmUp === 'nothing'
+      ? analysis.elapsedMs < settings.maxWarmUpMs
+      : analysis.elapsedMs < settings.minWarmUpMs && share < badShare(regression) / 2
+  // A later recovery may be the end of an outage, and not the effect of the rollback.
+  return [{ ...workingSince(null, checked), lastingFinding: null }, isCold ? null : 'affected']
+}
+
+function workingSince(worksSinceMs: number | null, analysis: Analysis): Analysis {
+  return { ...analysis, gross: analysis.gross && { ...analysis.gross, worksSinceMs } }
+}
+
+/** `old` is what an unproven version was like before the switch. */
+function hasRecovered(now: Observation, regression: Observation, old: Observation | null): boolean {
+  const isNearerTo = (limit: number): boolean =>
+    badShare(now) <= Math.sqrt(limit * badShare(regression))
+  if (old === null || old.total === 0) return isNearerTo(regression.limit)
+  if (isNearerTo(Math.max(regression.limit, badShare(old)))) return true
+  // If both versions are alike, chance decides which of them a share is nearer to.
+  return [now, regression].every((one) => !isAbove(tallyOf(one), tallyOf(old)))
+}
+
+function tallyOf({ bad, total }: Observation): Tally {
+  return { failed: bad, requests: total }
+}
+
+function badShare({ bad, total }: Observation): number {
+  return bad / total
+}

@@ -1,0 +1,136 @@
+/** Counts the server errors that the old version did not give: on all routes together, and path by path. */
+import { memoize } from '../../../../base/memoize.ts'
+import { unmatchedRoute } from '../../../../records/measurement.ts'
+import { minRequests } from '../../../plan/analysis-settings.ts'
+import { isUserRoute } from '../../routes.ts'
+import { emptyRoute, type Sample } from '../../sample.ts'
+import { minBadRequests } from './signal.ts'
+import { addTallies, noTally, type Tally } from '../../usual.ts'
+
+/**
+ * A scope is the name of a path, `allRoutes`, or `unmatchedRoute` for all routes together with the paths
+ * that have never worked.
+ */
+export type Tallies = ReadonlyMap<string, Tally>
+
+export const allRoutes = 'all'
+
+export function isPath(scope: string): boolean {
+  return scope !== allRoutes && scope !== unmatchedRoute
+}
+
+/**
+ * By route, and by the name of each path that has never worked. A request that hangs may be a long poll,
+ * and a stream or a plain connection that breaks has had no server error, so those are left out.
+ */
+export function errorsByPath({ routes }: Sample): Tallies {
+  const tallies = new Map<string, Tally>()
+  const add = (name: string, failed: number, others: number): void => {
+    if (failed + others <= 0 || !isUserRoute(name) || /^(?:TCP|TLS) /.test(name)) return
+    tallies.set(
+      name,
+      addTallies(tallies.get(name) ?? noTally, { failed, requests: failed + others })
+    )
+  }
+  for (const [name, { failures, broken = 0, successes, refusals, paths = {} }] of routes) {
+    add(name, Math.max(0, failures - broken), successes + refusals + broken)
+    for (const [path, counts] of Object.entries(paths)) add(path, counts.failures, counts.refusals)
+  }
+  return tallies
+}
+
+/** The scopes in which a version has failed so often that failures there are nothing new. */
+export function failedScopes(sample: Sample): readonly string[] {
+  if (sample.errors === 0) return []
+  const failed = [...errorsByPath(sample)].filter(([, one]) => 2 * one.failed >= one.requests)
+  const { failures } = sample.routes.get(unmatchedRoute) ?? emptyRoute
+  return [...failed.map(([name]) => name), ...(failures >= minBadRequests ? [unmatchedRoute] : [])]
+}
+
+/** A sample's requests in each scope for which `counts` holds. */
+export function errorsByScope(sample: Sample, counts: (scope: string) => boolean): Tallies {
+  const tallies = new Map([...errorsByPath(sample)].filter(([scope]) => counts(scope)))
+  let known = noTally
+  for (const name of sample.routes.keys()) known = addTallies(known, tallies.get(name) ?? noTally)
+  tallies.set(allRoutes, known)
+  // The 4xx of such paths are a scanner's.
+  const { failures } = sample.routes.get(unmatchedRoute) ?? emptyRoute
+  if (counts(unmatchedRoute))
+    tallies.set(unmatchedRoute, addTallies(known, { failed: failures, requests: failures }))
+  return tallies
+}
+
+/** Leaves out the scopes in which failures are nothing new. */
+export function errorsAfter(baseline: Sample, sample: Sample): Tallies {
+  const failed = failedScopes(baseline)
+  return errorsByScope(sample, (scope) => !failed.includes(scope))
+}
+
+const usualErrors = memoize((baseline: Sample) => errorsAfter(baseline, baseline))
+
+/** The share of a scope's requests that a baseline has failed. A few requests show little. */
+export function usualShare(baseline: Sample, scope: string): number {
+  const { failed, requests } = usualErrors(baseline).get(scope) ?? noTally
+  return failed / Math.max(minRequests, requests)
+}
+
+/** The errors beyond those that the baseline's version would have given. */
+export function addedErrors({ failed, requests }: Tally, baseline: Sample, scope: string): number {
+  return Math.max(0, failed - Math.floor(usualShare(baseline, scope) * requests))
+}
+
+/** Whether the routes have at least as many errors beyond the usual as the paths that have never worked. */
+export function isMostlyOnRoutes(sample: Sample, baseline: Sample): boolean {
+  const onRoutes = errorsAfter(baseline, sample).get(allRoutes) ?? noTally
+  return (
+    addedErrors(onRoutes, baseline, allRoutes) >= (sample.routes.get(unmatchedRoute)?.failures ?? 0)
+  )
+}
+
+export function hasSucceededOn({ routes }: Sample, route: string): boolean {
+  return (routes.get(route)?.successes ?? 0) > 0
+}
+
+/** Whether the errors of a finding are mostly on routes that none of the `old` samples has served or failed. */
+export function isOnNewRoutes(
+  { route, canary }: { readonly route: string | null; readonly canary: Sample },
+  old: readonly Sample[]
+): boolean {
+  const isNew = (name: string): boolean =>
+    isUserRoute(name) &&
+    old.every((one) => !hasSucceededOn(one, name) && !one.routes.get(name)?.failures)
+  const failuresOn = (selects: (name: string) => boolean): number =>
+    [...canary.routes].reduce((sum, [name, one]) => sum + (selects(name) ? one.failures : 0), 0)
+  if (route !== null) return isNew(route)
+  return failuresOn(isNew) > failuresOn((name) => old.some((one) => hasSucceededOn(one, name)))
+}
+
+export function failingPathsOf({ routes }: Sample): readonly string[] {
+  return Object.keys(routes.get(unmatchedRoute)?.paths ?? {})
+}
+
+/** Leaves out the requests for these paths that have never worked. */
+export function withoutPaths(sample: Sample, names: readonly string[]): Sample {
+  const unmatched = sample.routes.get(unmatchedRoute)
+  const all = Object.entries(unmatched?.paths ?? {})
+  const left = all.filter(([name]) => names.includes(name))
+  if (unmatched === undefined || left.length === 0) return sample
+  const count = (key: 'failures' | 'refusals'): number =>
+    Math.min(
+      unmatched[key],
+      left.reduce((sum, [, counts]) => sum + counts[key], 0)
+    )
+  const [failures, refusals] = [count('failures'), count('refusals')]
+  const rest = {
+    ...unmatched,
+    failures: unmatched.failures - failures,
+    refusals: unmatched.refusals - refusals,
+    paths: Object.fromEntries(all.filter((one) => !left.includes(one)))
+  }
+  return {
+    ...sample,
+    requests: sample.requests - failures - refusals,
+    errors: sample.errors - failures,
+    routes: new Map(sample.routes).set(unmatchedRoute, rest)
+  }
+}

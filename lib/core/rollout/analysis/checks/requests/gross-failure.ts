@@ -1,0 +1,429 @@
+/**
+ * Finds a gross failure: most requests, or nearly all of one path, get a server error that the old
+ * version did not give. That needs neither a baseline nor a statistical test, only some time.
+ */
+import { unmatchedRoute } from '../../../../records/measurement.ts'
+import { minRequests, type AnalysisSettings } from '../../../plan/analysis-settings.ts'
+import { hasPassed, regress, type Analysis, type AnalysisWindow } from '../../analysis.ts'
+import {
+  addedErrors,
+  allRoutes,
+  errorsAfter,
+  errorsByPath,
+  errorsByScope,
+  failedScopes,
+  failingPathsOf,
+  hasSucceededOn,
+  isMostlyOnRoutes,
+  isPath,
+  usualShare,
+  withoutPaths
+} from './failure-scopes.ts'
+import { userOutcomes } from '../../routes.ts'
+import { addSamples, emptyRoute, emptySample, sampleFormat, type Sample } from '../../sample.ts'
+import type { Signal } from './signal.ts'
+import { addTallies, noTally, type Tally } from '../../usual.ts'
+import * as json from '../../../../records/json-format.ts'
+
+const streakFormat = json.struct({
+  failed: json.number,
+  requests: json.number,
+  /** The added errors of the first window, if that was partly before the onset and is not in the tally. */
+  earlier: json.number,
+  onsetMs: json.number,
+  /** The end of the last window in which requests failed. */
+  lastMs: json.number,
+  /** How clearly requests have succeeded since then; 0 if they have not. */
+  recovered: json.number
+})
+
+/** The requests of one scope since they began to fail. The times are ages of the attempt. */
+export type Streak = json.Infer<typeof streakFormat>
+
+export const grossFormat = json.struct({
+  streaks: json.map(streakFormat),
+  /** The requests since a streak became notable. */
+  sample: sampleFormat,
+  /** Whether a failure has ended by itself or was an outage, so that a service may come and go. */
+  isUnsteady: json.boolean,
+  /** The `elapsedMs` since which the old version has worked, while that is too short for a result. */
+  worksSinceMs: json.nullable(json.number),
+  /** The paths without a route that the old version has failed in a test. */
+  oldBugs: json.array(json.string),
+  /** Whether the node waits for its turn because of a gross failure. */
+  isWaiting: json.boolean,
+  /** The gross failure that went on when the release regressed, whichever check found that. */
+  found: json.nullable(json.struct({ scope: json.string, onsetMs: json.number }))
+})
+
+export type GrossCheck = json.Infer<typeof grossFormat>
+
+type Entry = readonly [scope: string, streak: Streak]
+
+const minFailures = 20
+const share = { most: 0.5, nearlyAll: 0.9 }
+/** A window continues a streak with this part of the share that the streak needs. */
+const windowShare = 0.75
+/** A window with this share may have had the onset near its end. */
+const onsetShare = 0.1
+/** So many failures shorten the windows and delay a success, and so many successes end a streak. */
+const notable = 5
+/** So many successes beside each failure do not count towards that. */
+const successesPerFailure = 3
+/**
+ * The windows for which a failure must last. A service that comes and goes can recover just as the node
+ * rolls back. The second attempt goes back sooner, so that the old version then meets that outage.
+ */
+const lastingWindows = { first: 8, again: 3, atSameAge: 1 }
+/** So many usual gaps without a request are no chance. */
+const pauseGaps = 10
+/** In a test of the old version, so many windows can show that the rollback has helped. */
+export const recoveryWindows = { usual: 6, allRoutes: 3, everyRequest: 1 }
+/** Both tests of the old version, the switches and the halt take at most so many windows. */
+const windowsBesideAttempts = 6
+
+/** `retried` is the attempt before, after its test of the old version. */
+export function beginGrossCheck(retried: Analysis | null): GrossCheck {
+  const followsOutage = retried?.confirmations === 0
+  const oldBugs = followsOutage ? bugsIn(retried.control) : []
+  return {
+    streaks: new Map(),
+    sample: emptySample,
+    isUnsteady: Boolean(retried?.gross?.isUnsteady || (followsOutage && retried.gross?.found)),
+    worksSinceMs: null,
+    oldBugs: [...new Set([...(retried?.gross?.oldBugs ?? []), ...oldBugs])],
+    isWaiting: false,
+    found: null
+  }
+}
+
+/** The paths without a route that the old version has failed while its routes worked. */
+function bugsIn(old: Sample): readonly string[] {
+  if (mayHaveOnset(errorsByScope(old, () => true).get(allRoutes) ?? noTally)) return []
+  return [...failingPathsOf(old), ...failedScopes(old).filter((one) => one === unmatchedRoute)]
+}
+
+/** Adds a window of the release, which ends at `analysis.ageMs`. */
+export function followStreaks(
+  analysis: Analysis,
+  window: AnalysisWindow,
+  settings: AnalysisSettings
+): Analysis {
+  const { gross, ageMs } = analysis
+  if (gross === null || (gross.streaks.size === 0 && window.new.errors === 0)) return analysis
+  const counts = newErrorsOf(analysis, settings)
+  const tallies = errorsByScope(window.new, counts)
+  const isSplit = analysis.state === 'measuring' && analysis.method === 'split'
+  const beside = errorsByScope(isSplit ? window.old : emptySample, counts)
+  const streaks = new Map<string, Streak>()
+  for (const scope of new Set([...gross.streaks.keys(), ...tallies.keys()])) {
+    if ([scope, allRoutes].some((one) => mayHaveOnset(beside.get(one) ?? noTally))) continue
+    const tally = tallies.get(scope) ?? noTally
+    const streak =
+      extend(scope, gross.streaks.get(scope), tally, analysis) ??
+      begin(scope, tally, analysis, Math.min(window.durationMs, longestOnsetMs(settings)))
+    if (streak && (scope === allRoutes || !hasPaused(streak, ageMs, settings)))
+      streaks.set(scope, streak)
+  }
+  const isNotable = [...streaks.values()].some((one) => failuresOf(one) >= notable)
+  const sample = isNotable ? addSamples(gross.sample, window.new) : emptySample
+  // A streak also ends when the requests for a rare path stay away, which shows no recovery.
+  const hasEnded = (scope: string): boolean =>
+    !streaks.has(scope) && (tallies.has(scope) || beside.has(scope))
+  const hasComeAndGone = [...gross.streaks].some(
+    (one) =>
+      isFailing(one, notable, analysis) && hasEnded(one[0]) && one[1].onsetMs > settings.minWarmUpMs
+  )
+  const isUnsteady = gross.isUnsteady || hasComeAndGone
+  return { ...analysis, gross: { ...gross, streaks, sample, isUnsteady } }
+}
+
+/** Whether its requests have stayed away, as between the bursts of a crawler. */
+function hasPaused(streak: Streak, ageMs: number, settings: AnalysisSettings): boolean {
+  const gapMs = (streak.lastMs - streak.onsetMs) / failuresOf(streak)
+  const limitMs = Math.max(1.5 * settings.windowMs, pauseGaps * gapMs)
+  return ageMs - streak.lastMs >= Math.min(limitMs, settings.maxWarmUpMs)
+}
+
+/** A long window cannot show when its failures came, so a short one always follows. */
+function longestOnsetMs({ windowMs }: AnalysisSettings): number {
+  return (lastingWindows.first - 0.5) * windowMs
+}
+
+/** Selects the scopes whose failures count. */
+function newErrorsOf(
+  { baseline, gross, replaced }: Analysis,
+  { ignoredKinds = [] }: AnalysisSettings
+): (scope: string) => boolean {
+  const failed = new Set([
+    ...failedScopes(baseline),
+    ...failingPathsOf(replaced?.before ?? emptySample),
+    ...(gross?.oldBugs.filter((one) => !isPath(one)) ?? [])
+  ])
+  // A version whose routes served almost nothing is no refuge.
+  const { good, bad } = userOutcomes(baseline)
+  if (good < minRequests && bad >= minRequests) return () => false
+  // A path that has always failed, without a name, gets a route once another version has served it.
+  const hasUnnamedBugs =
+    failedScopes(baseline).includes(unmatchedRoute) && failingPathsOf(baseline).length === 0
+  const ignoresNewPaths = hasUnnamedBugs || ignoredKinds.includes('new-paths')
+  return (scope) =>
+    !failed.has(scope) &&
+    (!ignoresNewPaths || scope === allRoutes || hasSucceededOn(baseline, scope))
+}
+
+/** The shares are those of the requests that the old version would have served. */
+function neededShare(scope: string, { baseline }: Analysis): number {
+  const usual = usualShare(baseline, scope)
+  return usual + (1 - usual) * (isPath(scope) ? share.nearlyAll : share.most)
+}
+
+function isFailingWindow(scope: string, { failed, requests }: Tally, analysis: Analysis): boolean {
+  return failed > windowShare * neededShare(scope, analysis) * requests
+}
+
+function mayHaveOnset({ failed, requests }: Tally): boolean {
+  return failed > 0 && failed >= onsetShare * requests
+}
+
+function begin(
+  scope: string,
+  tally: Tally,
+  { ageMs, baseline }: Analysis,
+  windowMs: number
+): Streak | null {
+  const { failed, requests } = tally
+  if (!mayHaveOnset(tally)) return null
+  const times = { onsetMs: ageMs - (windowMs * failed) / requests, lastMs: ageMs, recovered: 0 }
+  return failed > share.nearlyAll * requests
+    ? { ...tally, ...times, earlier: 0 }
+    : { ...noTally, ...times, earlier: addedErrors(tally, baseline, scope) }
+}
+
+/** Null if the window ends the streak. One with few requests may have no failure by chance. */
+function extend(
+  scope: string,
+  streak: Streak | undefined,
+  tally: Tally,
+  analysis: Analysis
+): Streak | null {
+  if (streak === undefined) return null
+  const sum = { ...streak, ...addTallies(streak, tally) }
+  if (isFailingWindow(scope, tally, analysis))
+    return { ...sum, lastMs: analysis.ageMs, recovered: 0 }
+  if (tally.requests === 0) return streak
+  const surplus = tally.requests - tally.failed - successesPerFailure * tally.failed
+  const recovered = streak.recovered + Math.max(1, surplus)
+  return recovered < notable && isFailingWindow(scope, sum, analysis) ? { ...sum, recovered } : null
+}
+
+function failuresOf({ failed, earlier }: Streak): number {
+  return failed + earlier
+}
+
+function newFailuresOf([scope, streak]: Entry, { baseline }: Analysis): number {
+  return streak.earlier + addedErrors(streak, baseline, scope)
+}
+
+function isFailing([scope, streak]: Entry, failures: number, analysis: Analysis): boolean {
+  const isMost = streak.failed > neededShare(scope, analysis) * streak.requests
+  return isMost && newFailuresOf([scope, streak], analysis) >= failures
+}
+
+/** All routes first, and then a path, which can be named. */
+function streaksOf(analysis: Analysis): readonly Entry[] {
+  const { gross, state } = analysis
+  if (!gross?.streaks.size || (state !== 'measuring' && !hasPassed(analysis))) return []
+  const rank = ([scope]: Entry): number => (scope === allRoutes ? 0 : isPath(scope) ? 1 : 2)
+  return [...gross.streaks].toSorted((a, b) => rank(a) - rank(b))
+}
+
+/** The gross failures that go on, however briefly they have lasted. */
+function grossFailures(analysis: Analysis): readonly Entry[] {
+  // A few windows can stay below the share by chance, and the attempt before has shown it already.
+  const hasReturned = ([scope, streak]: Entry): boolean =>
+    scope === allRoutes &&
+    analysis.confirmations > 0 &&
+    (analysis.repeats?.onsetMs ?? null) !== null &&
+    newFailuresOf([scope, streak], analysis) >= minFailures &&
+    isFailingWindow(scope, streak, analysis)
+  return streaksOf(analysis).filter(
+    (one) => (isFailing(one, minFailures, analysis) || hasReturned(one)) && one[1].recovered === 0
+  )
+}
+
+export function grossFailure(analysis: Analysis): Streak | null {
+  return grossFailures(analysis)[0]?.[1] ?? null
+}
+
+/** Whether requests have begun to fail, so that the next window must be short. */
+export function hasFreshFailures(analysis: Analysis, settings: AnalysisSettings): boolean {
+  return streaksOf(analysis).some(
+    ([, streak]) => failuresOf(streak) >= notable && isFresh(streak, analysis, settings)
+  )
+}
+
+/** Whether a gross failure may have begun. The node reports no success meanwhile. */
+export function isFailingGrossly(analysis: Analysis, settings: AnalysisSettings): boolean {
+  return streaksOf(analysis).some(
+    (one) => isFailing(one, notable, analysis) && isFresh(one[1], analysis, settings)
+  )
+}
+
+function isFresh({ lastMs }: Streak, { ageMs }: Analysis, settings: AnalysisSettings): boolean {
+  return ageMs - lastMs <= settings.watchWindowMs
+}
+
+/** Whether a gross failure has lasted long enough to test the old version. */
+export function isGrossFailureDue(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { ageMs } = analysis
+  const { windowMs } = settings
+  return grossFailures(analysis).some(([scope, streak]) => {
+    const { onsetMs, lastMs } = streak
+    // Timers are not exact, so the limits lie between two windows.
+    if (lastMs < warmUpMs(analysis, streak, settings) + windowMs / 2) return false
+    // Requests for other paths than the routes may be a crawler's burst, which has ended.
+    const untilMs = scope === allRoutes ? ageMs : lastMs
+    return untilMs - onsetMs + windowMs / 10 >= lastingMs(analysis, onsetMs, settings)
+  })
+}
+
+/** Only a later attempt can fail a release, so it gives a bad start the longest warm-up. */
+function warmUpMs(analysis: Analysis, streak: Streak, settings: AnalysisSettings): number {
+  const { attempt, confirmations, repeats, state, warmedUpMs } = analysis
+  const { minWarmUpMs, maxWarmUpMs, windowMs } = settings
+  const isWarmingUp =
+    confirmations > 0 &&
+    state === 'measuring' &&
+    warmedUpMs === null &&
+    !isSameAge(analysis, streak.onsetMs, settings)
+  // The streak of one path can end and begin again while all routes keep failing.
+  const onsetMs = Math.min(...grossFailures(analysis).map(([, one]) => one.onsetMs))
+  if (attempt === 1 || (onsetMs > minWarmUpMs && !isWarmingUp)) return minWarmUpMs
+  if (repeats === null || hasServed(analysis) || streak.failed < streak.requests) return maxWarmUpMs
+  if ((repeats.onsetMs ?? 0) > minWarmUpMs) return minWarmUpMs
+  // If no request succeeds, the halt is due within that time, unless the requests are too few for that.
+  const leftMs = maxWarmUpMs - windowsBesideAttempts * windowMs - repeats.ageMs
+  return leftMs + windowMs < repeats.ageMs ? maxWarmUpMs : leftMs - windowMs
+}
+
+function hasServed({ canary }: Analysis): boolean {
+  return userOutcomes(canary).good > 0
+}
+
+function lastingMs(analysis: Analysis, onsetMs: number, settings: AnalysisSettings): number {
+  const { state, confirmations } = analysis
+  const isAgain = state === 'measuring' && confirmations > 0
+  const kind = isSameAge(analysis, onsetMs, settings) ? 'atSameAge' : 'again'
+  return lastingWindows[isAgain ? kind : 'first'] * settings.windowMs
+}
+
+/** Whether a gross failure has begun at about the age at which that of the attempt before did. */
+function isSameAge(
+  { repeats }: Analysis,
+  onsetMs: number,
+  { windowMs, minWarmUpMs }: AnalysisSettings
+): boolean {
+  const earlierMs = repeats?.onsetMs ?? null
+  if (earlierMs === null) return false
+  if (onsetMs <= minWarmUpMs) return earlierMs <= minWarmUpMs
+  return Math.abs(onsetMs - earlierMs) <= Math.max(3 * windowMs, earlierMs / 10)
+}
+
+/** The fewest windows that can show a recovery of the old version. A clear failure needs few. */
+export function leastTestWindows(analysis: Analysis, settings: AnalysisSettings): number {
+  const { gross } = analysis
+  if (!gross?.found || hasReturnedAtAnotherAge(analysis, settings)) return recoveryWindows.usual
+  const { scope, onsetMs } = gross.found
+  if (onsetMs <= settings.minWarmUpMs && !hasServed(analysis)) return recoveryWindows.everyRequest
+  return recoveryWindows[scope === allRoutes ? 'allRoutes' : 'usual']
+}
+
+function hasReturnedAtAnotherAge(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { confirmations, gross } = analysis
+  if (confirmations === 0 || !gross?.found) return false
+  return !isSameAge(analysis, gross.found.onsetMs, settings)
+}
+
+/** Whether failed requests may be those of a service that comes and goes. */
+export function mayComeAndGo(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { gross, finding, repeats } = analysis
+  if (gross?.isUnsteady) return gross.found !== null || finding?.kind === 'errors'
+  return (repeats?.onsetMs ?? null) !== null && hasReturnedAtAnotherAge(analysis, settings)
+}
+
+function hasBegunWell({ gross }: Analysis, { minWarmUpMs }: AnalysisSettings): boolean {
+  return (gross?.found?.onsetMs ?? 0) > minWarmUpMs
+}
+
+/** For how long the old version must then work. No attempt corrects a verdict, so that takes longer. */
+export function steadyMs(analysis: Analysis, settings: AnalysisSettings): number {
+  const isDeciding = analysis.confirmations > 0 && hasBegunWell(analysis, settings)
+  return isDeciding ? (2 * settings.periodMs) / 3 : settings.maxWarmUpMs
+}
+
+/** A release that is at fault fails from its start, or at the age at which it did before. */
+export function resemblesOutage(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const followsOutage = analysis.attempt > analysis.confirmations + 1
+  return (
+    followsOutage && hasBegunWell(analysis, settings) && hasReturnedAtAnotherAge(analysis, settings)
+  )
+}
+
+/**
+ * Makes the gross failure of `before` the finding. If `judged`, which follows from the same window, has
+ * already regressed in another check, that finding stays.
+ */
+export function withGrossFinding(before: Analysis, judged: Analysis): Analysis {
+  const [failure] = grossFailures(before)
+  if (failure === undefined || before.gross === null) return judged
+  const [failing, { onsetMs }] = failure
+  const { sample } = before.gross
+  // That scope includes the routes, and can pass the needed share before they do.
+  const isOnRoutes = failing === unmatchedRoute && isMostlyOnRoutes(sample, before.baseline)
+  const scope = isOnRoutes ? allRoutes : failing
+  const gross = { ...before.gross, sample: emptySample, found: { scope, onsetMs } }
+  const isNewPath = scope !== allRoutes && !sample.routes.has(scope)
+  const isNamed = judged.finding?.kind === 'new-paths' && isNewPath && isPath(scope)
+  if (judged.state === 'regressed' && !isNamed) return { ...judged, gross }
+  return {
+    ...regress(before, { kind: isNewPath || scope === unmatchedRoute ? 'new-paths' : 'errors' }),
+    route: isPath(scope) ? scope : null,
+    canary: isNewPath && isPath(scope) ? withRoute(sample, scope) : sample,
+    control: emptySample,
+    gross
+  }
+}
+
+/** Gives a path that has never worked a route of its own, so that the views can name it. */
+function withRoute(sample: Sample, name: string): Sample {
+  const own = { ...emptyRoute, ...sample.routes.get(unmatchedRoute)?.paths?.[name] }
+  return { ...sample, routes: new Map(withoutPaths(sample, [name]).routes).set(name, own) }
+}
+
+/** The share of errors that an old version without a baseline may have: on its routes, and on others. */
+const assumedShare = { served: 0.02, unknown: 0.0001 }
+
+/** The signal under which the old version is tested after a gross failure. */
+export function grossSignal({ gross, baseline, finding, route }: Analysis): Signal | null {
+  if (!gross?.found || finding === null) return null
+  const { scope } = gross.found
+  // Clients may ask for a new page only while the release links to it.
+  const isServed = !isPath(scope) || hasSucceededOn(baseline, scope)
+  const tallyIn = (sample: Sample): Tally => {
+    const own = errorsAfter(baseline, sample).get(scope) ?? noTally
+    const all = [...errorsByPath(sample).values()].reduce(addTallies, noTally)
+    return isServed ? own : { failed: own.failed, requests: all.requests }
+  }
+  const usual = tallyIn(baseline)
+  const limit = Math.max(
+    assumedShare[isServed ? 'served' : 'unknown'],
+    usual.failed / Math.max(1, usual.requests)
+  )
+  const observe: Signal['observe'] = (sample) => {
+    const { failed: bad, requests: total } = tallyIn(sample)
+    return { bad, total, limit }
+  }
+  const names = { finding, route, key: `gross ${scope}` }
+  return { ...names, odds: 2, duringWarmUp: 'gross', hasData: () => false, observe }
+}

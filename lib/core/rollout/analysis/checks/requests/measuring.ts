@@ -1,0 +1,483 @@
+/** Judges the windows of the new version: until its result, and in the watch after that. */
+import {
+  enter,
+  hasPassed,
+  regress,
+  awaitsVerification,
+  isVerified,
+  type Analysis,
+  type AnalysisWindow
+} from '../../analysis.ts'
+import {
+  awaitsPeers,
+  awaitsReadings,
+  hasDeclaredChecks,
+  hasDeclaredPass
+} from '../declared/checks.ts'
+import { isFailingGrossly } from './gross-failure.ts'
+import { userOutcomes, wasBroken } from '../../routes.ts'
+import { addSamples, emptySample, isEmpty, type Sample } from '../../sample.ts'
+import {
+  initialEvidence,
+  isBeyondLimit,
+  isClearlyBeyond,
+  onsetWeight,
+  updateEvidence,
+  isNearLimit,
+  type Observation
+} from '../../sequential-test.ts'
+import {
+  minRequests,
+  type AnalysisSettings,
+  type EarlyResult
+} from '../../../plan/analysis-settings.ts'
+import { minBadRequests, signalFor, type Signal } from './signal.ts'
+import { signalsFor, lacksControl, maxSplitMs, overall, signalsOf } from './signals.ts'
+import { isOutputUndecided } from '../processes/error-output.ts'
+import { isIdlenessUndecided } from '../processes/idle-workers.ts'
+import { isRiseUndecided } from '../resources.ts'
+import { isSameFinding, metricFinding } from '../../finding.ts'
+
+/** With fewer windows, the test could not have raised an alarm. */
+const minWindows = 8
+/** A result from this many requests is not measured further in the watch. */
+const conclusiveRequests = 2_000
+/** During the warm-up, only a larger share of bad requests counts: at first, and on a retry. */
+const grossShare = { first: 0.5, retry: 0.9 }
+/** A version that replaces a broken one passes if it serves this share of its requests. */
+const repairedShare = 0.95
+/**
+ * The whole fleet is watched at once while load and dependencies drift. So the watch doubles the
+ * margins, and caps the evidence per watch window such that an alarm takes six of them.
+ */
+const watchMarginFactor = 2
+const watchMaxLogRatio = 2.4
+const noEvidence: Analysis['evidence'] = new Map()
+
+/** Restarts the measurement without a split. */
+export function compareWithBaseline(analysis: Analysis, settings: AnalysisSettings): Analysis {
+  const { baseline, gross } = analysis
+  const cleared: Analysis = {
+    ...enter(analysis, 'measuring'),
+    method: 'baseline',
+    warmedUpMs: null,
+    canary: emptySample,
+    control: emptySample,
+    evidence: noEvidence,
+    gross: gross && { ...gross, streaks: new Map(), isWaiting: false, found: null },
+    finding: null,
+    route: null
+  }
+  const canJudge =
+    analysis.verification !== null ||
+    repeatsGrossFailure(analysis) ||
+    hasDeclaredChecks(analysis) ||
+    isMeasurable(baseline, settings) ||
+    (settings.policy !== 'require' && signalsFor(baseline, settings).length > 0)
+  return canJudge ? cleared : enter(cleared, 'not-measured')
+}
+
+function repeatsGrossFailure({ repeats }: Analysis): boolean {
+  return (repeats?.onsetMs ?? null) !== null
+}
+
+/**
+ * Whether a baseline is large enough. A `verify` command needs none, but a plan that requires data
+ * needs all of its named metrics.
+ */
+export function isMeasurable(
+  baseline: Sample,
+  settings: AnalysisSettings,
+  verifies = false
+): boolean {
+  const pooled = signalsFor(baseline, settings).filter(({ route }) => route === null)
+  return isSufficient(pooled, verifies || wasBroken(baseline), settings)
+}
+
+function isSufficient(
+  signals: readonly Signal[],
+  hasOtherEvidence: boolean,
+  { policy, metrics }: AnalysisSettings
+): boolean {
+  const required = policy === 'require' ? metrics.filter(({ isOptional }) => !isOptional) : []
+  const hasRequired = required.every((spec) => signalFor(metricFinding(spec), signals))
+  return (hasOtherEvidence || signals.length > 0) && hasRequired
+}
+
+/** The old version that the attempt is compared with. */
+export function referenceOf({ method, control, baseline }: Analysis): Sample {
+  return method === 'split' ? control : baseline
+}
+
+export function measure(
+  before: Analysis,
+  window: AnalysisWindow,
+  settings: AnalysisSettings
+): Analysis {
+  const isSplit = before.method === 'split'
+  // Keep-alive connections stay on the old version until it is drained, so the period starts then.
+  if (!isSplit && window.old.requests > 0 && isEmpty(window.new)) return before
+  const signals = signalsOf(before, settings)
+  const observe = (signal: Signal): Observation =>
+    signal.observe(window.new, isSplit ? window.old : undefined)
+  const current = endWarmUp(before, signals, observe, settings)
+  const gross = current.attempt > 1 ? grossShare.retry : grossShare.first
+  const counted = (signal: Signal): Observation | null => {
+    if (current.warmedUpMs !== null || signal.duringWarmUp === 'all') return observe(signal)
+    if (signal.duringWarmUp === 'nothing') return null
+    const observed = observe(signal)
+    return { ...observed, limit: Math.max(observed.limit, gross) }
+  }
+  const hasData = !isEmpty(window.new) && !(isSplit && isEmpty(window.old))
+  const evidence = addWindow(current, signals, counted)
+  const isReturning = evidence.size > 0 && awaitsLateSymptom(current, settings)
+  const analysis = {
+    ...current,
+    evidence,
+    recent: isReturning ? addSamples(current.recent, window.new) : emptySample,
+    elapsedMs: current.elapsedMs + window.durationMs,
+    windows: current.windows + (hasData ? 1 : 0),
+    canary: addSamples(current.canary, window.new),
+    control: isSplit ? addSamples(current.control, window.old) : current.control
+  }
+  const returned = isReturning && findRegression(sinceOnset(analysis), signals, settings)
+  if (returned && returned.finding && isSameFinding(returned.finding, analysis.repeats?.finding))
+    return returned
+  const next = findRegression(analysis, signals, settings) ?? conclude(analysis, signals, settings)
+  // A second attempt cannot pass before it has outlived the first, but its split can end.
+  return hasPassed(next) && leftToOutlastMs(analysis) > 0 ? analysis : next
+}
+
+/** Whether a second attempt has warmed up, and has yet to reach the age at which the first regressed. */
+function awaitsLateSymptom(analysis: Analysis, { maxWarmUpMs }: AnalysisSettings): boolean {
+  const { warmedUpMs, repeats, method } = analysis
+  const isLate = (repeats?.ageMs ?? 0) > 2 * maxWarmUpMs && method === 'baseline'
+  return isLate && warmedUpMs !== null && leftToOutlastMs(analysis) > 0
+}
+
+/** The good requests before a late regression would hide it. */
+function sinceOnset(analysis: Analysis): Analysis {
+  return { ...analysis, method: 'baseline', canary: analysis.recent, control: emptySample }
+}
+
+/**
+ * Ends the warm-up if it is due. A bad start is left out, or it would look worse for a long time.
+ */
+function endWarmUp(
+  analysis: Analysis,
+  signals: readonly Signal[],
+  observe: (signal: Signal) => Observation,
+  settings: AnalysisSettings
+): Analysis {
+  const { warmedUpMs, elapsedMs, attempt, lastingFinding, canary } = analysis
+  const { minWarmUpMs, maxWarmUpMs } = settings
+  const leastMs = (attempt > 1 && lastingFinding === null ? 2 : 1) * minWarmUpMs
+  if (warmedUpMs !== null || elapsedMs < Math.min(leastMs, maxWarmUpMs)) return analysis
+  const affected = signals.filter(({ duringWarmUp }) => duringWarmUp !== 'all')
+  const isLater = hasPassedElsewhere(analysis, settings)
+  const worse = affected.filter((signal) =>
+    exceedsLimit(signal, overall(signal, analysis), isLater)
+  )
+  const cold = affected.filter((signal) => {
+    const observed = observe(signal)
+    return (
+      exceedsLimit(signal, observed, isLater) ||
+      (worse.includes(signal) && isTooFew(signal, observed))
+    )
+  })
+  // Slowness and failures have different causes, so a lasting one says nothing about the other.
+  const lasting = signalFor(lastingFinding, signals)
+  const mayBeColdStart = ({ duringWarmUp }: Signal): boolean =>
+    duringWarmUp !== lasting?.duringWarmUp
+  if (elapsedMs < maxWarmUpMs && cold.some(mayBeColdStart)) return analysis
+  // The tests that have not begun yet still have the weight of a regression from the start.
+  const evidence = new Map(analysis.evidence)
+  for (const { key, duringWarmUp } of cold) {
+    if (duringWarmUp === 'nothing') evidence.set(key, initialEvidence)
+  }
+  return {
+    ...analysis,
+    warmedUpMs: elapsedMs,
+    evidence,
+    canary: worse.length > 0 ? emptySample : canary
+  }
+}
+
+/** A window with a few requests, most of them bad, does not show that a bad start is over. */
+function isTooFew({ route }: Signal, { bad, total }: Observation): boolean {
+  return route === null && bad < minBadRequests && 2 * bad >= total
+}
+
+/** Dropping evidence is always valid, and spares the arithmetic for signals that are fine. */
+function addWindow(
+  { evidence, windows, state }: Analysis,
+  signals: readonly Signal[],
+  observe: (signal: Signal) => Observation | null,
+  maxLogRatio?: number
+): Analysis['evidence'] {
+  let next: Map<string, number> | null = null
+  // A watch cannot see a regression from the start, so its first window has no special weight.
+  const index = state === 'measuring' ? windows : windows + 1
+  const floor = onsetWeight(index)
+  for (const signal of signals) {
+    const earlier = evidence.size === 0 ? undefined : evidence.get(signal.key)
+    const observed = observe(signal)
+    let value = earlier ?? 0
+    if (observed !== null && (earlier !== undefined || isBeyondLimit(observed))) {
+      const start = earlier ?? (index === 0 ? initialEvidence : 0)
+      const { bad, total, limit } = observed
+      value = updateEvidence(start, { bad, total, limit, maxLogRatio }, signal.odds, index)
+    }
+    if (value > floor) next = (next ?? new Map<string, number>()).set(signal.key, value)
+  }
+  return next ?? noEvidence
+}
+
+/** An alarm needs enough evidence, and `canary` as a whole beyond the margins. */
+function findRegression(
+  analysis: Analysis,
+  signals: readonly Signal[],
+  settings: AnalysisSettings
+): Analysis | null {
+  const { evidence } = analysis
+  const { metrics, alpha } = settings
+  // α is divided among the signals. Under a split, some appear only when there is enough data.
+  const threshold = Math.max(signals.length, 3 + metrics.length) / alpha
+  if (evidence.size === 0 || Math.max(...evidence.values()) < threshold) return null
+  const regressed = signals.find(
+    (signal) =>
+      (evidence.get(signal.key) ?? 0) >= threshold && isBeyondLimit(overall(signal, analysis))
+  )
+  if (regressed === undefined) return null
+  const { finding, route } = regressed
+  const isLasting = analysis.state === 'measuring' && analysis.elapsedMs > settings.maxWarmUpMs
+  const found = { route, lastingFinding: isLasting ? finding : null }
+  const compared: Analysis = lacksControl(analysis, regressed, settings)
+    ? { ...analysis, method: 'baseline', control: emptySample }
+    : analysis
+  return { ...regress(compared, finding), ...found, method: compared.method }
+}
+
+/** Whether another node has a measured pass, and this one's watch would find what it misses. */
+function hasPassedElsewhere(
+  { isFirstStage, attempt }: Analysis,
+  { watchMs }: AnalysisSettings
+): boolean {
+  return !isFirstStage && attempt === 1 && watchMs > 0
+}
+
+/** One of many routes or nodes often exceeds its limit by chance, so it must do so clearly. */
+function exceedsLimit(
+  { finding, route }: Signal,
+  observed: Observation,
+  isOneOfMany: boolean
+): boolean {
+  if (!isBeyondLimit(observed)) return false
+  if (finding.kind === 'metric') return true
+  if (observed.bad < minBadRequests) return false
+  return (route === null && !isOneOfMany) || isClearlyBeyond(observed)
+}
+
+function conclude(
+  analysis: Analysis,
+  signals: readonly Signal[],
+  settings: AnalysisSettings
+): Analysis {
+  const { elapsedMs, canary, windows } = analysis
+  if (awaitsVerification(analysis)) return analysis
+  if (isFailingGrossly(analysis, settings)) return analysis
+  if (awaitsPeers(analysis) || awaitsReadings(analysis, settings)) return analysis
+  if (elapsedMs < settings.periodMs && !mayEndEarly(analysis, settings)) return analysis
+  const isLater = hasPassedElsewhere(analysis, settings)
+  const looksWorse =
+    signals.some((signal) => exceedsLimit(signal, overall(signal, analysis), isLater)) ||
+    sharesFailures(analysis, settings)
+  // A share of the traffic may be too little for proof, which all of it then gives.
+  if (looksWorse && analysis.method === 'split' && elapsedMs >= maxSplitMs(settings))
+    return compareWithBaseline(analysis, settings)
+  if (looksWorse && elapsedMs < settings.extendedMs) return analysis
+  const measured = signals.filter(({ hasData }) => hasData(canary))
+  if (windows >= minWindows && isSufficient(measured, isRepair(analysis), settings)) {
+    return accept(analysis, 'passed', settings)
+  }
+  // If the traffic cannot confirm its own regression within the period, the pass counts after all.
+  const mayUsePass =
+    isVerified(analysis) ||
+    analysis.declared?.replacesTraffic === true ||
+    elapsedMs >= settings.periodMs
+  const hasPass = analysis.verification !== null || hasDeclaredPass(analysis)
+  if (hasPass && mayUsePass && isSufficient(measured, true, settings))
+    return accept(analysis, 'passed', settings)
+  const isOver = elapsedMs >= settings.periodMs
+  if (analysis.method === 'split')
+    return isOver ? compareWithBaseline(analysis, settings) : analysis
+  // Without a baseline, a few successes show that a gross failure has not returned.
+  const { good } = userOutcomes(canary)
+  const isRefuted = repeatsGrossFailure(analysis) && good >= minRequests
+  const isUntried = repeatsGrossFailure(analysis) && good < minBadRequests
+  const mayGiveUp =
+    settings.policy !== 'require' && (isOver || isRefuted || mayEndUnmeasured(analysis, settings))
+  // A regression is ruled out only by a measurement, however long the traffic takes to return.
+  const mustMeasureAgain =
+    (signalFor(analysis.repeats?.finding, signals) !== undefined &&
+      !wasBroken(analysis.baseline) &&
+      !isRefuted) ||
+    (isUntried && analysis.repeats?.finding.kind === 'errors')
+  return mayGiveUp && !mustMeasureAgain ? accept(analysis, 'not-measured', settings) : analysis
+}
+
+/** Under a split, failures of both versions are no regression, but the release must not pass with them. */
+function sharesFailures(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { method, baseline, canary, earlierFaults } = analysis
+  if (method !== 'split') return false
+  return signalsFor(baseline, settings)
+    .filter(
+      ({ finding, duringWarmUp }) =>
+        duringWarmUp === 'gross' && !earlierFaults.some((one) => isSameFinding(one, finding))
+    )
+    .some((signal) => exceedsLimit(signal, signal.observe(canary), true))
+}
+
+function isRepair({ baseline, canary }: Analysis): boolean {
+  const { good, bad } = userOutcomes(canary)
+  return wasBroken(baseline) && good >= minRequests && good >= repairedShare * (good + bad)
+}
+
+function accept(
+  analysis: Analysis,
+  state: 'passed' | 'not-measured',
+  { watchMs }: AnalysisSettings
+): Analysis {
+  return { ...enter(analysis, state), evidence: noEvidence, lastingFinding: null, watchMs }
+}
+
+/**
+ * A result from little traffic leaves part of the measurement to the watch, which keeps the normal
+ * margins for a period, and beyond it while the version looks worse.
+ */
+function isStillMeasuring(
+  { canary, watchMs, evidence }: Analysis,
+  settings: AnalysisSettings
+): boolean {
+  if (canary.requests >= conclusiveRequests) return false
+  return evidence.size > 0 || settings.watchMs - watchMs < settings.periodMs
+}
+
+/** Looks for a late regression in a version that has its result. */
+export function watch(
+  before: Analysis,
+  { new: sample, durationMs }: AnalysisWindow,
+  settings: AnalysisSettings
+): Analysis {
+  const slack = isStillMeasuring(before, settings) ? 1 : watchMarginFactor
+  const signals = signalsFor(before.baseline, settings, slack)
+  const windows = before.windows + 1
+  const maxLogRatio = watchMaxLogRatio * Math.min(1, durationMs / settings.watchWindowMs)
+  const observe = (signal: Signal): Observation => signal.observe(sample)
+  const evidence = addWindow(before, signals, observe, maxLogRatio)
+  const isCalm = evidence.size === 0
+  const recent = isCalm ? emptySample : addSamples(before.recent, sample)
+  const watchMs = Math.max(0, before.watchMs - durationMs)
+  const analysis = { ...before, windows, evidence, recent, watchMs }
+  if (isCalm) return analysis
+  return findRegression(sinceOnset(analysis), signals, settings) ?? analysis
+}
+
+/** Whether even the whole period would bring too few requests for a measurement. */
+function lacksTraffic(
+  { elapsedMs, canary, declared }: Analysis,
+  { periodMs, metrics }: AnalysisSettings
+): boolean {
+  // Declared readings have a check of their own, for which the result waits.
+  const awaitsMetrics = canary.metrics.size > 0 && (declared === null || metrics.length > 0)
+  const { good, bad } = userOutcomes(canary)
+  return (good + bad) * periodMs < minRequests * elapsedMs && !awaitsMetrics
+}
+
+/**
+ * Whether the node relies on those before it, and on its watch. If none of them had traffic, it
+ * does so only if it has none either.
+ */
+function reliesOnEarlierNodes(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { isFirstNode, isFirstStage, confirmations } = analysis
+  return !isFirstNode && confirmations === 0 && (!isFirstStage || lacksTraffic(analysis, settings))
+}
+
+/** A warm-up is often extended by so many windows by chance. */
+const chanceWindows = 2
+/** Two clearly bad windows in a row raise a signal's evidence above this. */
+const borderlineEvidence = 0.05
+
+/**
+ * Whether a short measurement could have missed a regression by chance: it began badly, its last
+ * windows were bad, or it is not clearly within the limits.
+ */
+function isBorderline(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { warmedUpMs, evidence } = analysis
+  if (warmedUpMs === null) return false
+  if ([...evidence.values()].some((value) => value > borderlineEvidence)) return true
+  // Timers are not exact, so the limit lies between two windows.
+  if (warmedUpMs > settings.minWarmUpMs + (chanceWindows + 0.5) * settings.windowMs) return true
+  return signalsOf(analysis, settings).some((signal) => {
+    const observed = overall(signal, analysis)
+    if (signal.route !== null) return isClearlyBeyond(observed)
+    return observed.bad >= minBadRequests && isNearLimit(observed)
+  })
+}
+
+/**
+ * The ways in which this attempt can end early. It needs the most after a regression, in doubt, and
+ * under a split, where a few minutes bring too few requests for rare routes.
+ */
+export function earlyResultsOf(
+  analysis: Analysis,
+  settings: AnalysisSettings
+): readonly EarlyResult[] {
+  if (reliesOnEarlierNodes(analysis, settings)) return settings.laterResults
+  const isRetry = analysis.confirmations > 0 || analysis.attempt > 1
+  const needsMore = isRetry || analysis.method === 'split' || isBorderline(analysis, settings)
+  return needsMore ? settings.retryResults : settings.firstResults
+}
+
+/** How much longer a second attempt must last to outlive the first, with a margin for a timer that differs. */
+export function leftToOutlastMs({ repeats, confirmations, ageMs }: Analysis): number {
+  if (repeats === null || confirmations === 0) return 0
+  return 1.1 * repeats.ageMs - ageMs
+}
+
+/** Whether resource use or error output is high, and the next comparison will tell if that lasts. */
+export function isRising({ resources, outputs, question }: Analysis): boolean {
+  if (question !== null) return false
+  return (
+    (resources !== null && isRiseUndecided(resources)) || outputs.some(({ rises }) => rises > 0)
+  )
+}
+
+/** Whether jobs may be failing or waiting. The node reports no success until it knows. */
+export function isCheckingWorkers(
+  { finding, question, outputs, activity }: Analysis,
+  settings: AnalysisSettings
+): boolean {
+  if (finding !== null || question !== null) return false
+  if (outputs.some((check) => isOutputUndecided(check, settings))) return true
+  return activity !== null && isIdlenessUndecided(activity)
+}
+
+function mayEndEarly(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { elapsedMs, warmedUpMs, canary } = analysis
+  if (warmedUpMs === null || isRising(analysis) || isCheckingWorkers(analysis, settings))
+    return false
+  // Timers are not exact, and a window that is a little short must not cost another one.
+  const reachedMs = elapsedMs + settings.windowMs / 10
+  return earlyResultsOf(analysis, settings).some(
+    ({ afterMs, requests, warmWindows }) =>
+      reachedMs >= Math.max(afterMs, warmedUpMs + warmWindows * settings.windowMs) &&
+      (isVerified(analysis) || userOutcomes(canary).good >= requests)
+  )
+}
+
+/** Whether an attempt that may end early does so even without enough requests for a measurement. */
+export function mayEndUnmeasured(analysis: Analysis, settings: AnalysisSettings): boolean {
+  if (reliesOnEarlierNodes(analysis, settings)) return true
+  return analysis.confirmations === 0 && lacksTraffic(analysis, settings)
+}

@@ -1,0 +1,344 @@
+/**
+ * The signals of requests. Every request is compared with the baseline of its own route, so a change
+ * in the mix of routes neither hides nor causes an alarm. Each kind of signal exists once for all
+ * routes together and, with wider margins, once for each route that has enough requests.
+ */
+import { unmatchedRoute, type RouteCounts } from '../../../../records/measurement.ts'
+import { countAbove, countFrom, cutoffAt, interpolatedMs } from '../../histogram.ts'
+import { failsAfterAnswering, hasWorked, isUserRoute, lostOf, tallyOf } from '../../routes.ts'
+import { requestsOf, routeMsOf, type Sample } from '../../sample.ts'
+import { upperBound, type Observation } from '../../sequential-test.ts'
+import {
+  limitBeside,
+  noObservation,
+  tolerated,
+  widened,
+  overAllRoutes,
+  type Counts,
+  type Margins,
+  type Signal
+} from './signal.ts'
+import { minRequests } from '../../../plan/analysis-settings.ts'
+import { addTallies, boundOf, isAbove, minRise, noTally } from '../../usual.ts'
+import { findingName, type Finding } from '../../finding.ts'
+
+export interface RequestMargins {
+  readonly errors: Margins
+  readonly latency: Margins
+}
+
+/** How the requests of one route are counted. */
+interface Rule {
+  readonly bad: (route: RouteCounts, durationMs: number) => number
+  readonly total: (route: RouteCounts) => number
+  readonly limit: number
+  /** Under a split: what is bad on the old version, and the margins that are added to its share. */
+  readonly controlBad: (route: RouteCounts) => number
+  readonly margins: Margins
+}
+
+interface Kind {
+  readonly finding: Finding
+  readonly duringWarmUp: Signal['duringWarmUp']
+  /** The rules of the signal for all routes, and the rule for routes that they do not list. */
+  readonly pooled: ReadonlyMap<string, Rule | null>
+  readonly unlisted?: Rule
+  /** The rules of the signals for single routes. */
+  readonly single: ReadonlyMap<string, Rule>
+}
+
+type Entry = readonly [name: string, counts: RouteCounts]
+type Counter = (route: RouteCounts) => number
+
+/** The successes that a route needs for signals of its own. */
+const minOwnSuccesses = 10
+/** A route that keeps this share of its usual successes has gained its 4xx from other clients. */
+const steadySuccessShare = 0.75
+/** A ratio means little at a high rate, so no margin exceeds this share of the good requests. */
+const maxLostShare = 1 / 3
+/** Beyond this, a route cannot become clearly worse. */
+const maxJudgedRate = 0.8
+
+/** The tail varies more than the median, so it has wider margins and needs more requests. */
+const quantiles = [
+  { quantile: 0.5, minCount: 3, relative: 1, absolute: 1 },
+  { quantile: 0.95, minCount: 50, relative: 2, absolute: 5 },
+  { quantile: 0.99, minCount: 300, relative: 4, absolute: 10 }
+] as const
+
+export function requestSignals(
+  baseline: Sample,
+  margins: RequestMargins,
+  { ignoresNewRoutes = false } = {}
+): readonly Signal[] {
+  if (baseline.requests < minRequests) return []
+  const all = [...baseline.routes]
+  const working = all.filter(([, route]) => hasWorked(route))
+  const unmatched = tallyOf(baseline, unmatchedRoute)
+  // A path that always failed gets a route when a release makes some of its requests work.
+  const hasBrokenPaths = unmatched.failed > minRise.share * unmatched.requests
+  const kinds = [
+    errorKind(all, margins.errors),
+    refusalKind(working, baseline, margins.errors),
+    unansweredKind(working, margins.errors),
+    ...quantiles.map((spec) => latencyKind(working, spec, margins.latency))
+  ]
+  return [
+    ...kinds.flatMap((kind) =>
+      hasPooledRules(kind) ? [pooledSignal(kind, ignoresNewRoutes || hasBrokenPaths)] : []
+    ),
+    ...kinds.flatMap((kind) =>
+      [...kind.single].map(([route, rule]) => routeSignal(kind, route, rule))
+    ),
+    ...newPathSignals(baseline, margins.errors, hasBrokenPaths)
+  ]
+}
+
+/** Server errors on paths without a route, as a share of all requests. Their 4xx are a scanner's. */
+function newPathSignals(
+  baseline: Sample,
+  margins: Margins,
+  hasNewRoutes: boolean
+): readonly Signal[] {
+  const { failed: count, requests } = tallyOf(baseline, unmatchedRoute)
+  if (requests < minRequests) return []
+  const limit = limitOf(count, requests, margins)
+  const countsOf = (sample: Sample): Counts => {
+    const { failed: bad, requests: total } = tallyOf(sample, unmatchedRoute)
+    const added = [...(hasNewRoutes ? sample.routes : [])]
+      .filter(([name]) => isUserRoute(name) && !baseline.routes.has(name))
+      .reduce((sum, [, route]) => sum + lostOf(route), 0)
+    return { bad: Math.min(total, bad + added), total }
+  }
+  const observe: Signal['observe'] = (sample, control) => ({
+    ...countsOf(sample),
+    limit: control === undefined ? limit : limitBeside(countsOf(control), limit, margins)
+  })
+  const names = overAllRoutes({ kind: 'new-paths' })
+  return limit < 1
+    ? [{ ...names, odds: 2, duringWarmUp: 'gross', hasData: () => false, observe }]
+    : []
+}
+
+const answered: Counter = ({ successes, failures }) => successes + failures
+const failed: Counter = ({ failures }) => failures
+
+/** Requests for new and rare routes are held to the error rate of all routes. */
+function errorKind(all: readonly Entry[], margins: Margins): Kind {
+  const isKnown = ([, route]: Entry): boolean => requestsOf(route) >= minOwnSuccesses
+  const broken = all.filter((entry) => isKnown(entry) && !hasWorked(entry[1]))
+  const others = all.filter((entry) => !broken.includes(entry))
+  const { rules, fallback } = pooledRateRules(others, failed, answered, margins)
+  const own = { ...widened(margins, 2, 1), absolute: Math.max(margins.absolute, 0.02) }
+  // A route that mostly answers 4xx or nothing can still begin to fail outright.
+  const outright = broken.map(
+    ([name, route]) => [name, rateRule(route, failed, requestsOf, grossMargins(margins))] as const
+  )
+  return {
+    finding: { kind: 'errors' },
+    duringWarmUp: 'gross',
+    pooled: new Map([...rules, ...broken.map(([name]) => [name, null] as const)]),
+    ...(fallback && { unlisted: fallback }),
+    single: new Map([
+      ...singleRateRules(others, failed, answered, own),
+      ...outright.filter(([name, { limit }]) => limit < 1 && isUserRoute(name))
+    ])
+  }
+}
+
+const refused: Counter = ({ refusals }) => refusals
+
+function refusalKind(working: readonly Entry[], baseline: Sample, errors: Margins): Kind {
+  const margins = grossMargins(errors)
+  const unlessSteady = (rules: Kind['pooled']): ReadonlyMap<string, Rule> =>
+    new Map(
+      [...rules].flatMap(([name, rule]) => {
+        const usualPerMs = (baseline.routes.get(name)?.successes ?? 0) / routeMsOf(baseline, name)
+        const bad: Rule['bad'] = ({ successes, refusals }, durationMs) =>
+          durationMs > 0 && successes >= steadySuccessShare * usualPerMs * durationMs ? 0 : refusals
+        return rule === null ? [] : [[name, { ...rule, bad }] as const]
+      })
+    )
+  return {
+    finding: { kind: 'refusals' },
+    duringWarmUp: 'gross',
+    pooled: unlessSteady(pooledRateRules(working, refused, requestsOf, margins).rules),
+    single: unlessSteady(singleRateRules(working, refused, requestsOf, margins))
+  }
+}
+
+const waited: Counter = ({ unanswered }) => unanswered
+
+function unansweredKind(working: readonly Entry[], errors: Margins): Kind {
+  const margins = { ...widened(errors, 2, 1), absolute: Math.max(errors.absolute, 0.05) }
+  return {
+    finding: { kind: 'unanswered' },
+    duringWarmUp: 'gross',
+    pooled: pooledRateRules(working, waited, requestsOf, margins).rules,
+    single: singleRateRules(working, waited, requestsOf, margins)
+  }
+}
+
+function grossMargins(errors: Margins): Margins {
+  return { ...widened(errors, 2, 1), absolute: Math.max(errors.absolute, 0.25) }
+}
+
+/**
+ * A route is held to its own rate, or to the upper bound for all routes if that is higher. That bound
+ * leaves out the routes that are clearly worse than the rest, as in an incident.
+ */
+function pooledRateRules(
+  entries: readonly Entry[],
+  bad: Counter,
+  total: Counter,
+  margins: Margins
+): { readonly rules: ReadonlyMap<string, Rule | null>; readonly fallback: Rule | null } {
+  const users = entries
+    .filter(([name, route]) => isUserRoute(name) && total(route) > 0)
+    .map(([name, route]) => ({
+      name,
+      failed: Math.min(bad(route), total(route)),
+      requests: total(route),
+      swings: failsAfterAnswering(route)
+    }))
+  const all = users.reduce(addTallies, noTally)
+  if (all.requests < minRequests) return { rules: new Map(), fallback: null }
+  const worse = new Set(users.filter((route) => isAbove(route, all)))
+  const bound = boundOf(users.filter((route) => !worse.has(route)).reduce(addTallies, noTally))
+  const ruleAt = (rate: number, swings = false): Rule | null => {
+    const usual = tolerated(rate, margins)
+    const limit = swings ? usual : capped(usual, rate, margins)
+    return limit < 1 ? { bad, total, limit, controlBad: bad, margins } : null
+  }
+  const rules = users.map((route) => {
+    const own = worse.has(route) ? boundOf(route) : route.failed / route.requests
+    return [route.name, ruleAt(Math.max(bound, own), route.swings)] as const
+  })
+  return { rules: new Map(rules), fallback: ruleAt(bound) }
+}
+
+function singleRateRules(
+  entries: readonly Entry[],
+  bad: Counter,
+  total: Counter,
+  margins: Margins
+): ReadonlyMap<string, Rule> {
+  return new Map(
+    entries
+      .filter(([, route]) => route.successes >= minOwnSuccesses)
+      .map(([name, route]) => [name, rateRule(route, bad, total, margins)] as const)
+      .filter(([, { limit }]) => limit < 1)
+  )
+}
+
+function rateRule(old: RouteCounts, bad: Counter, total: Counter, margins: Margins): Rule {
+  const limit = limitOf(bad(old), total(old), margins, failsAfterAnswering(old))
+  return { bad, total, limit, controlBad: bad, margins }
+}
+
+function limitOf(bad: number, total: number, margins: Margins, swings = false): number {
+  const rate = Math.min(1, bad / total)
+  const bound = upperBound(rate, total)
+  const limit = Math.max(margins.ratio * rate, bound + margins.absolute)
+  return swings ? limit : capped(limit, bound, margins)
+}
+
+function capped(limit: number, rate: number, { absolute }: Margins): number {
+  if (rate > maxJudgedRate) return 1
+  return Math.min(1, limit, rate + Math.max(absolute, maxLostShare) * (1 - rate))
+}
+
+const succeeded: Counter = ({ successes }) => successes
+const inHistogram: Counter = ({ latency }) => countFrom(latency, 0)
+
+/** A quantile is within its margins if at most 1 − quantile of the successes take longer. */
+function latencyKind(
+  working: readonly Entry[],
+  { quantile, minCount, relative, absolute }: (typeof quantiles)[number],
+  latency: Margins
+): Kind {
+  const margins = widened(latency, relative, absolute)
+  const rules = working
+    // A long poll takes as long as its event does.
+    .filter(
+      ([, route]) => inHistogram(route) >= minCount && 10 * route.unanswered < requestsOf(route)
+    )
+    .map(([name, route]) => {
+      const oldMs = interpolatedMs(route.latency, upperBound(quantile, route.successes))
+      const [usual, slow] = [cutoffAt(oldMs), cutoffAt(tolerated(oldMs, margins))]
+      const rule: Rule = {
+        bad: (counts) => countAbove(counts.latency, slow),
+        total: succeeded,
+        limit: 1 - quantile,
+        controlBad: (counts) => countAbove(counts.latency, usual),
+        // The margins are already in the distance between the two cutoffs.
+        margins: { ratio: 1, absolute: 0 }
+      }
+      return { name, rule, count: route.successes }
+    })
+  const toMap = (list: typeof rules) => new Map(list.map(({ name, rule }) => [name, rule]))
+  const users = rules.filter(({ name }) => isUserRoute(name))
+  const hasEnough = users.reduce((sum, { count }) => sum + count, 0) >= minRequests / 2
+  return {
+    finding: { kind: 'latency', percentile: Math.round(quantile * 100) },
+    duringWarmUp: 'nothing',
+    pooled: toMap(hasEnough ? users : []),
+    single: toMap(rules.filter(({ count }) => count >= minOwnSuccesses))
+  }
+}
+
+function hasPooledRules({ pooled }: Kind): boolean {
+  return [...pooled.values()].some((rule) => rule !== null)
+}
+
+/** The limit is the mean of the requests' limits, which keeps the test valid. */
+function pooledSignal(kind: Kind, ignoresNewRoutes: boolean): Signal {
+  const { finding, duringWarmUp, pooled } = kind
+  const unlisted = ignoresNewRoutes ? undefined : kind.unlisted
+  const observe = (sample: Sample, control?: Sample): Observation => {
+    let bad = 0
+    let total = 0
+    let allowed = 0
+    sample.routes.forEach((counts, route) => {
+      let rule = pooled.get(route)
+      if (rule === undefined && unlisted !== undefined && isUserRoute(route)) rule = unlisted
+      if (rule === undefined || rule === null) return
+      const observed = observeRoute(rule, counts, sample, control?.routes.get(route))
+      bad += observed.bad
+      total += observed.total
+      allowed += observed.limit * observed.total
+    })
+    return total === 0 ? noObservation : { bad, total, limit: allowed / total }
+  }
+  const hasData = (sample: Sample): boolean => observe(sample).total >= minRequests
+  return { ...overAllRoutes(finding), odds: 2, duringWarmUp, hasData, observe }
+}
+
+function routeSignal({ finding, duringWarmUp }: Kind, route: string, rule: Rule): Signal {
+  return {
+    finding,
+    route,
+    key: `${findingName(finding)} on ${route}`,
+    odds: 3,
+    duringWarmUp,
+    hasData: () => false,
+    observe: (sample, control) => {
+      const counts = sample.routes.get(route)
+      if (counts === undefined) return noObservation
+      return observeRoute(rule, counts, sample, control?.routes.get(route))
+    }
+  }
+}
+
+function observeRoute(
+  rule: Rule,
+  counts: RouteCounts,
+  { durationMs }: Sample,
+  control: RouteCounts | undefined
+): Observation {
+  const total = rule.total(counts)
+  const bad = Math.min(total, rule.bad(counts, durationMs))
+  if (control === undefined) return { bad, total, limit: rule.limit }
+  const old = { bad: rule.controlBad(control), total: rule.total(control) }
+  return { bad, total, limit: limitBeside(old, rule.limit, rule.margins) }
+}
