@@ -60,7 +60,7 @@ test('the app starts once its port is free, without a failure', options, async (
     startTimeout: 2,
     listen: [{ name: 'p2p', default: '127.0.0.1:7404' }],
     health: { probe: { http: undefined, expect: undefined, tcp: 'p2p' } },
-    handover: { proxy: 'off' }
+    handover: { class: 'exclusive', proxy: 'off' }
   })
   const holder = await startProgram(t, 7404, 'pass', 'print()')
   await rig.start('a', release)
