@@ -2,7 +2,6 @@
 import { readFileSync, statSync } from 'node:fs'
 import { SourceMap, type SourceMapPayload } from 'node:module'
 import { fileURLToPath } from 'node:url'
-import { ignoreDebugSignal } from '../host/system/debug-signal.ts'
 
 export type ProgramName = 'ota-node' | 'ota-publish'
 
@@ -27,7 +26,8 @@ export async function loadProgram<T>(
   program: ProgramName,
   unbundled: () => Promise<T>
 ): Promise<T> {
-  ignoreDebugSignal()
+  // As `ignoreDebugSignal` does, and before any other module loads.
+  process.on('SIGUSR1', () => undefined)
   const isLight = lightCommands[program].includes(process.argv[2] ?? 'help')
   if (isLight || !hasCurrentBundle(program)) return await unbundled()
   mapStackTraces(bundleOf(program))
