@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'
 import { KIB, MIB, MINUTE } from '../../core/base/units.ts'
 import { noLimits, type Limits } from '../sandbox/privileges/limits.ts'
+import { ignoreDebugSignal } from '../system/debug-signal.ts'
 import { helperEnv, runHelper } from './helper.ts'
 import { bundleFolder, containerId, runtimeFolder, writableFolder } from './job.ts'
 import type { ContainerName } from './job.ts'
@@ -20,6 +21,7 @@ const sampleBytes = 128 * KIB
 const blockBytes = 512
 const sampleLimits: Limits = { memory: 256 * MIB, pids: 256, nofile: null }
 
+ignoreDebugSignal()
 await runHelper('', async () => {
   const [home = '', name = '', subject] = process.argv.slice(2)
   const container = { home, name }

@@ -4,7 +4,6 @@ import { fileURLToPath } from 'node:url'
 import { EXIT } from '../../core/base/error-codes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
-import { ignoreDebugSignal } from '../system/debug-signal.ts'
 import { errnoOf } from '../system/system-errors.ts'
 
 /** Nothing of an app's environment may affect a program that runs as root. */
@@ -24,7 +23,6 @@ export function helperArgv(
 
 /** Runs the main function of a helper. An expected error becomes one line and an exit code. */
 export async function runHelper(prefix: string, main: () => Promise<void> | void): Promise<void> {
-  ignoreDebugSignal()
   try {
     await main()
   } catch (error) {

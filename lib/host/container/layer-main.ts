@@ -16,6 +16,7 @@ import {
 import { toChars } from '../../core/base/bytes.ts'
 import type { ImageEntry, Inode } from '../../core/records/image/types.ts'
 import { withFileSync } from '../system/files.ts'
+import { ignoreDebugSignal } from '../system/debug-signal.ts'
 import { runHelper } from './helper.ts'
 import { metacopy, only64BitMark } from './job.ts'
 import { setAttribute } from './syscalls.ts'
@@ -106,6 +107,7 @@ function pathOf({ path }: ImageEntry): Buffer {
   return Buffer.from(path.byteLength === 0 ? '.' : path)
 }
 
+ignoreDebugSignal()
 await runHelper('', () => {
   const [tree = '', folder = ''] = process.argv.slice(2)
   const [metadata, files] = [join(tree, imageMetadataFile), join(tree, imageRootFolder)]

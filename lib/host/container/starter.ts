@@ -13,6 +13,7 @@ import { bestEffort } from '../system/system-errors.ts'
 import { createBundle, refreshEras } from './bundle.ts'
 import { limitsWarning } from './cgroups.ts'
 import { appVariables } from './starter-command.ts'
+import { ignoreDebugSignal } from '../system/debug-signal.ts'
 import { helperEnv, runHelper } from './helper.ts'
 import { bundleFolder, containerId, runtimeFolder, type ContainerJob } from './job.ts'
 import { keepLayersInMemory } from './memory-layers.ts'
@@ -32,6 +33,7 @@ const pidPollMs = 20
 const inMemoryWarning =
   'the home is full or read-only, so the container keeps what it writes outside its volumes in memory until it is restarted'
 
+ignoreDebugSignal()
 await runHelper('cannot start the container: ', async () => {
   const [text = '', ...argv] = process.argv.slice(2)
   // Only root can start this program, and the launcher has validated the job.

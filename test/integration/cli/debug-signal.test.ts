@@ -41,8 +41,7 @@ test('each script that runs as a process of its own ignores the signal', (t) => 
     (path) => !programs.test(path.replaceAll('\\', '/')) && !brief.test(path)
   )
   t.ok(scripts.length >= 8, scripts.join(' '))
-  for (const path of scripts)
-    t.ok(/^(?:ignoreDebugSignal|await runHelper)\(/m.test(readFileSync(path, 'utf8')), path)
+  for (const path of scripts) t.ok(/^ignoreDebugSignal\(/m.test(readFileSync(path, 'utf8')), path)
 })
 
 test('the library leaves the signal to its program', (t) => {
