@@ -5,7 +5,6 @@ import { OtaError } from '../../core/base/errors.ts'
 import { isAtLeast } from '../../core/base/parse.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
 import { inBackground, type Closable } from '../../core/base/resource.ts'
-import { shellJoin } from '../../core/base/shell.ts'
 import { limitToChannel } from '../../core/trust/private/channel-boxes.ts'
 import { encodeSlotKeys } from '../../core/trust/private/key-tree.ts'
 import { channelChanges } from '../../core/trust/state/variable-changes.ts'
@@ -28,12 +27,12 @@ export const keyWrites = new SerialQueue()
  * its app does not lose its variables. A node that moved before the channel had any still starts.
  */
 export async function checkChannelKeys(context: Context): Promise<void> {
-  const { authority, config, home, identity, log } = context
+  const { authority, config, identity, log } = context
   const keys = identity.keyring.slotKeys
   const { channel } = config
   if (keys === null || !('channel' in keys) || keys.channel === channel) return
   const text = `this node has joined for the channel ${keys.channel}, and needs its invite again to read the variables of ${channel}`
-  const flags = shellJoin(['--home', home, '--channel', channel])
+  const flags = `--channel ${channel}`
   const hint = `run "ota-node setup INVITE ${flags}", or without a service "ota-node run --invite INVITE ${flags}"`
   const hasVariables = channelChanges(authority.trustState, channel).changes.length > 0
   if (hasVariables && (await VariablesStore.open({ ...context, channel })).memory === null)
