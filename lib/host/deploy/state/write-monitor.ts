@@ -110,7 +110,8 @@ export class WriteMonitor {
     const spec = (await this.#update(release))?.after
     if (spec === undefined) return null
     if (spec.ownFiles !== undefined) return stopFirst(spec)
-    if (await this.#deps.copyData()) return null
+    // Another release may be staged during a restart or a rollback.
+    if (this.#state?.op?.release !== release || (await this.#deps.copyData())) return null
     await addToDataHistory(this.#deps, { release, what: 'exclusive', text: pauseForCopy })
     return stopFirst(spec)
   }
