@@ -1,4 +1,5 @@
 /** Keeps a release from nodes that would refuse its `ota.json`, and so report it as failed. */
+import { needsUpswell } from '../../core/base/package-version.ts'
 import { isAtLeast } from '../../core/base/parse.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
@@ -14,6 +15,9 @@ export interface RequiredVersion {
 /** The fields that the oldest supported version refuses, newest first. */
 const newerFields: readonly (RequiredVersion & { readonly isUsed: (ota: OtaJson) => boolean })[] =
   []
+
+/** A packed tree has the key under a name that older nodes ignore, but a source has it as its author wrote it. */
+export const olderBuildersWarning = `${needsUpswell('building a source with handover.sharedFolders', '0.35.0')}; older nodes that build it keep their release`
 
 /** The first version that knows every other field. */
 const commonFieldsVersion = '0.32.0'

@@ -16,6 +16,7 @@ import {
 import { firstStageOf } from '../../../core/records/authority/pace-extension.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import { unknownInPolicy } from '../../../core/records/authority/statement-body.ts'
+import { olderBuildersWarning } from '../../../publisher/pack/older-nodes.ts'
 import { describeHandover } from '../../../core/records/ota-json/own-files.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import { isPrivate, privacyTag } from '../../../core/records/authority/privacy.ts'
@@ -202,7 +203,7 @@ function droppedSettings(
 /** What a release will run, according to its `ota.json` and parameters. */
 function appRows(
   review: ArtifactReview,
-  { kind, policy }: Release,
+  { kind, policy, source }: Release,
   isLong: boolean
 ): readonly Row[] {
   const { otaJson, image, changes, params, stateFaults, isComparedOtaJson } = review
@@ -238,6 +239,7 @@ function appRows(
     ...list('assets', assetFolders),
     ...(params === null ? [] : paramsRows(params, kind === 'params' && otaJson.level === 2)),
     ...list('retires', state.retired),
+    ...(source !== null && otaJson.handover.sharedFolders ? [warning(olderBuildersWarning)] : []),
     ...(state.lossOk ? [warning('a rollback may lose state')] : []),
     ...otaJsonWarnings(isLong ? changes : withoutDefaults(changes, otaJson)),
     ...[...warnings, ...commandWarnings(otaJson), ...review.assetWarnings].map((text) =>

@@ -56,6 +56,6 @@ export function describeHandover(ota: OtaJson, volumes: readonly string[]): stri
   const { sharedFolders = [] } = ota.handover
   const namesState = [...ota.start, ...ota.env.values()].some(namesStateFolder)
   if (!namesState && choice.dataPaths.length + sharedFolders.length === 0) return null
-  const shareable = ['SQLite databases', ...sharedFolders].join(', ')
-  return `${stopsFirst}, unless all of the app's data is in: ${shareable}`
+  const shareable = ['SQLite databases', ...sharedFolders].join(' or ')
+  return `the versions overlap if all data is in ${shareable}; otherwise the old one stops first`
 }

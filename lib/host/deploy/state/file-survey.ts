@@ -83,7 +83,8 @@ export class FileSurvey {
     const { path, stats, isLast = false } = file
     const isChanged = (name: string): boolean => isLast || this.#isAfterStart(name, file)
     const concerned = [...processes.keys()].filter(
-      (name) => isChanged(name) || (!this.findings.has(name) && isInAny(this.#declaredBy(name), path))
+      (name) =>
+        isChanged(name) || (!this.findings.has(name) && isInAny(this.#declaredBy(name), path))
     )
     if (concerned.length === 0 || isLeftByCommand(file)) return
     if (!isLast && (await this.#isCoordinated(path))) return void this.shareable.push(path)

@@ -88,7 +88,7 @@ test('the short form hands over exclusively if the image declares a volume', slo
   await team.must('a', 'init', '--name', 'web', ...loopback)
   const { treeDigest } = await pack(team, 'oci')
   const { stdout } = await team.run('a', 'release', 'oci', '--alone', '--dry-run')
-  t.ok(/handover +the old version stops .* unless all .* SQLite databases/.test(stdout), stdout)
+  t.ok(/handover +the versions overlap if .* SQLite databases; otherwise/.test(stdout), stdout)
   const full = String(Buffer.from(plainOtaJson(fs.readFileSync('ota.json'))))
   fs.writeFileSync('ota.json', full.replaceAll('overlap', 'exclusive'))
   t.is((await pack(team, 'oci'))['treeDigest'], String(treeDigest), 'older nodes do so too')

@@ -5,6 +5,7 @@ import test from 'brittle'
 import { plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { packBuilt } from '../../../../lib/host/builder/build.ts'
+import { encodeSourceFile } from '../../../../lib/publisher/home/source-cache.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
@@ -121,4 +122,20 @@ test('release suggests an ota.json beside a single program', slow, async (t) => 
   const terminal = new InProcessCli(signers.person('a').home, 'y')
   await terminal.run('release', signers.file('out/a.bin'), '--alone')
   t.ok(existsSync(signers.file('out/ota.json')))
+})
+
+test('shared folders leave older nodes out only if they build the source', slow, async (t) => {
+  const signers = await InProcessSigners.solo(t)
+  const ota = { name: 'app', start: ['app'], health: '/', handover: { sharedFolders: ['/srv/a'] } }
+  writeFileSync(signers.file('build/ota.json'), JSON.stringify(ota))
+  await signers.must('a', ...pack)
+  const id = new Uint8Array(32).fill(1)
+  const hashes = { bundleHash: id, listingHash: id, recipeHash: id }
+  const source = { core: { key: id, blocks: 1, bytes: 1 }, commit: 'a', toolchain: 'a', ...hashes }
+  writeFileSync(signers.file('r.source'), encodeSourceFile(source))
+  for (const more of [[], ['file:r.source']]) {
+    await signers.must('a', 'propose', 'file:r.pack', ...more, '-o', `file:${more.length}.req`)
+    const { stdout } = await signers.run('a', 'review', `file:${more.length}.req`)
+    t.is(stdout.includes('sharedFolders needs Upswell 0.35.0'), more.length > 0, stdout)
+  }
 })

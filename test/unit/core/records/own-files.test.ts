@@ -39,7 +39,7 @@ test('shared folders are published under a key that older nodes ignore', (t) => 
     ['class', 'proxy']
   )
   t.is(handover.class, 'exclusive', 'those nodes stop first')
-  t.ok(describeHandover(decodeOtaJson(sharing('media')), [])?.endsWith('SQLite databases, media'))
+  t.ok(describeHandover(decodeOtaJson(sharing('media')), [])?.includes('databases or media;'))
 })
 
 test('a shared folder that leads to no data is refused', async (t) => {
