@@ -69,6 +69,11 @@ export type NodeFaults = {
     /** `unreachable` if they cannot connect to its app, and else `untested`. */
     readonly state: string
   }
+  /** The node has upgraded without a copy of the app's data. That is no problem, but the review says so. */
+  readonly missingCopy?: {
+    /** `slow`, `space`, `in-use` or `error`. */
+    readonly cause: string
+  }
   /** The system clock is wrong by this much. Not sent: a reader compares it with its own clock. */
   readonly clock?: { readonly aheadMs: number }
   /** The node has no healthy app. */

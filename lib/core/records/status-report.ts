@@ -232,6 +232,7 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   parts: [148, parts],
   brokenChecks: [197, firstOf(brokenChecksMax, brokenCheck)],
   peerTest: [213, struct({ state: clipped(16) })],
+  missingCopy: [198, struct({ cause: clipped(16) })],
   diagnosis: [220, diagnosis],
   processes: [154, firstOf(3, processFault)],
   variables: [145, struct({ state: clipped(16) })]
@@ -348,6 +349,7 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     outage,
     brokenChecks,
     peerTest,
+    missingCopy,
     diagnosis: details,
     ...faults
   }: NodeFaults = value.faults ?? {}
@@ -372,7 +374,8 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     checksFields(value),
     // Without these, a reader gets the same kinds from the texts. So they displace nothing.
     encodeKinds(value).map((bytes) => ({ tag: kindsTag, bytes })),
-    timingFields(value)
+    timingFields(value),
+    encodeFault('missingCopy', missingCopy)
   ]
   for (const choices of optional) {
     const field = choices.find(fits)

@@ -326,6 +326,7 @@ function faultDeps(
     processFaults: () => ({
       ...processes.faults,
       ...deployer.folders.command.fault,
+      ...deployer.copies.fault,
       ...checksFault(deployer, authority.trustState, running())
     }),
     findServiceError: createServiceErrorSearch({
@@ -443,7 +444,8 @@ function releaseFacts(
   const { epoch, seq } =
     earlier?.body ?? (isRollbackPlan(policy) ? { epoch: 0, seq: 0 } : known.body)
   const origin = { channel, epoch, seq }
-  return { ...found, kind, policy, origin, hasLaterCommand, isPrivate: isPrivate(known.body) }
+  const flags = { hasLaterCommand, isPrivate: isPrivate(known.body), fixes: known.body.fixes !== null }
+  return { ...found, kind, policy, origin, ...flags }
 }
 
 /** Maps the states in the `eras` file to control stream messages. */

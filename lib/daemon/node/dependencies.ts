@@ -86,7 +86,7 @@ export interface NodeDeps {
   readonly describeDiskShortfall?: (release: string) => Promise<string>
   readonly processFaults?: () => Pick<
     NodeFaults,
-    'processes' | 'command' | 'brokenChecks' | 'peerTest'
+    'processes' | 'command' | 'brokenChecks' | 'peerTest' | 'missingCopy'
   >
   /** The failed connection that the app has recently printed, or null. */
   readonly findServiceError?: () => Promise<Omit<

@@ -1,5 +1,5 @@
 /** Reports how the app is deployed: its user, limits, parameters, last shadow and failures. */
-import type { DataCopy } from '../../host/deploy/state/data-copies.ts'
+import type { DataCopy } from '../../host/deploy/state/copy-store.ts'
 import type { UncleanStopsView } from '../../core/cutover/edges/unclean-stops.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { readRunSpec } from '../../host/deploy/spec/runspec.ts'
@@ -115,9 +115,10 @@ export async function readDeploymentView(
   if (spec !== null && (await ignoresArguments(disk, spec, home.tree(spec.release))))
     warnings.push(ignoredArgumentsText)
   const failedChecks = checkFailures(deployer, running)
-  const isInDoubt = ({ release }: DataCopy): boolean =>
-    release !== running || deployer.failures.all.some((failure) => failure.release === release)
-  const dataCopies = (await deployer.copies.list()).filter(isInDoubt)
+  const copies = await deployer.copies.store.list()
+  const failed = deployer.copies.store.failedAmong(copies)
+  const isFailing = deployer.failures.all.some(({ release }) => release === running)
+  const dataCopies = copies.filter((one) => one.bytes > 0 && (failed.includes(one) || (isFailing && one.release === running)))
   const { unfollowed } = deployer.hooks.final
   return {
     ...added,

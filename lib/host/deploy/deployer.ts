@@ -38,7 +38,7 @@ import { openRunFile, type RunFile } from './home/run-file.ts'
 import { TemporaryFiles } from './home/temporary-files.ts'
 import { takeLock } from './home/lock.ts'
 import { AppMeasurements } from './measure/app-measurements.ts'
-import { FileExecutor, isHotfixPlan, isRollbackPlan } from './install/file-executor.ts'
+import { FileExecutor, isHotfixPlan } from './install/file-executor.ts'
 import { lacksMemory, residentBytes } from './requirements/memory-check.ts'
 import { ProcessExecutor, type ProcessCommand } from './supervisor/process-executor.ts'
 import { ProcessMonitor } from './supervisor/process-monitor.ts'
@@ -139,7 +139,11 @@ export class Deployer extends Resource {
       failures,
       variablesOf
     }
-    this.#files = new FileExecutor(disk, this.home, { ...options, ...own })
+    this.#files = new FileExecutor(disk, this.home, {
+      ...options,
+      ...own,
+      withRoom: (...args) => this.copies.withRoom(...args)
+    })
     const parts = this.#parts()
     this.traffic = new AppMeasurements({
       ...parts,
@@ -169,7 +173,6 @@ export class Deployer extends Resource {
       new DataCopies({
         ...parts,
         adoptFiles: (release) => this.#files.prepareToRun(release, { isUpgrade: true }),
-        isRollback: (release) => isRollbackPlan(options.release(release)?.policy),
         findSharedData: (release) => this.writes.findSharedData(release),
         awaitOldProcesses: (timeMs) => this.furtherProcesses.awaitReplaced(timeMs)
       })
@@ -412,6 +415,7 @@ export class Deployer extends Resource {
     // A pre-install check does not survive its daemon.
     await this.#disk.remove(join(this.home.path, 'snapshots'))
     await this.services.start()
+    await this.copies.open()
     await this.own(this.folders).open()
     const early = this.#earlyEvents ?? []
     this.#earlyEvents = null
@@ -494,7 +498,6 @@ export class Deployer extends Resource {
           const users = [this.services, this.furtherProcesses]
           const used = await Promise.all(users.map(async (user) => await user.releasesInUse()))
           await this.folders.keepOnly([...command.keep, ...used.flat()])
-          this.copies.keepOnly(command.keep)
         }
       case 'release-command':
         return async () => {

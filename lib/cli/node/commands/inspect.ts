@@ -49,7 +49,7 @@ export async function history(context: CommandContext): Promise<CommandResult> {
   const { rows: steps, fault } = parseHistory(bytes, await readShadowReports(realDisk(), home))
   const rows = withEntries(
     withKills(steps, readKills(home)),
-    await readDataHistory(realDisk(), home)
+    (await readDataHistory(realDisk(), home)).map(({ cause: _, ...entry }) => entry)
   )
   const labelOf = await loadLabels(home)
   const labelled = rows.map((row) => ({ ...row, label: labelOf(row.release) }))

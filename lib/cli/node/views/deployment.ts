@@ -1,5 +1,5 @@
 import { uncleanStopsMax } from '../../../core/cutover/edges/unclean-stops.ts'
-import type { DataCopy } from '../../../host/deploy/state/data-copies.ts'
+import type { DataCopy } from '../../../host/deploy/state/copy-store.ts'
 import type { EnforcedLimit, LimitsView } from '../../../host/sandbox/privileges/limits.ts'
 import { showParam } from '../../../core/records/ota-json/params.ts'
 import { formatSize } from '../../../core/base/units.ts'
@@ -149,6 +149,6 @@ function uncleanStopLines({ uncleanStops }: DeploymentView): readonly string[] {
   return [`${cause}, so the node tests whether it stays up with this version`, ...lines]
 }
 
-function copyText({ path, release, atMs }: DataCopy): string {
-  return `${escapeText(path)}, from ${formatTime(atMs)}, before ${release.slice(0, 8)} started`
+function copyText({ path, release, atMs, bytes }: DataCopy): string {
+  return `${escapeText(path)}, from ${formatTime(atMs)}, before ${release.slice(0, 8)} started; it takes ${formatSize(bytes)}`
 }

@@ -55,6 +55,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
     `files that were added or changed in ${shortId(release)} are now in ${path}`,
   exclusive: ({ text }) => `${text}`,
   'data-copied': ({ text }) => `${text}`,
+  'data-copy-removed': ({ text }) => `${text}`,
   'data-not-copied': ({ text }) => `${text}`,
   'files-adopted': ({ release, path }) => `${shortId(release)} now keeps ${path} in persist/`,
   'paths-not-linked': ({ message }) => `persistent paths are not ready: ${message}`,

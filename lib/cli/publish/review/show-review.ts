@@ -4,6 +4,7 @@ import type { PoolView } from '../../../core/evidence/pool-view.ts'
 import type { Artifact, Release } from '../../../core/records/authority/release.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import type { NodeRow } from '../../../publisher/fleet/types.ts'
+import { missingCopyWarnings } from '../../../publisher/review/missing-copies.ts'
 import { hasIndependentOperators } from '../../../core/trust/state/quorum.ts'
 import { unsupportedNodesWarning } from '../../../publisher/members/reported-version.ts'
 import { oldestSupported } from '../../../core/base/package-version.ts'
@@ -116,6 +117,8 @@ export async function showReview(
   warnOfSecrets(out, secrets)
   const unsupported = unsupportedNodesWarning(input.statuses ?? [])
   if (unsupported !== null) out.warn(unsupported)
+  if (draft.body.tag === 'release')
+    for (const text of missingCopyWarnings(input.nodes ?? [], draft.body.release.channel)) out.warn(text)
   if (draft.body.tag === 'trust' && input.trustState !== null) {
     const { warnOfEnrolChanges } = await import('../../../publisher/operations/enrol-warnings.ts')
     warnOfEnrolChanges(context, input.trustState, draft.body.trust)

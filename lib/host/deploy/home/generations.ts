@@ -23,6 +23,8 @@ export type GenDraft = Pick<GenMeta, 'schema' | 'class' | 'from' | 'op'>
  */
 export class Generations {
   readonly folder: string
+  /** Called before a migrated generation is removed. It may move the folder away. */
+  onReplaced: ((gen: string) => Promise<void>) | null = null
   readonly #disk: Disk
   readonly #user: AppUser | null
   readonly #runnerFolders: readonly string[]
@@ -182,7 +184,9 @@ export class Generations {
     const live = await this.live()
     // Oldest first, so that a crash does not cut the chain of records that leads to the rest.
     for (const gen of (await this.#replacedBy(current)).toReversed()) {
-      if (gen !== live && !keep.includes(gen)) await this.#remove(gen)
+      if (gen === live || keep.includes(gen)) continue
+      if (!this.#isMoved(gen)) await this.onReplaced?.(gen)
+      await this.#remove(gen)
     }
   }
 

@@ -208,7 +208,8 @@ export class Home {
     if (have < need) {
       throw new OtaError(
         'NO_SPACE',
-        `the install needs ${formatSize(need)} of free disk, "${this.path}" has ${formatSize(have)}`
+        `the install needs ${formatSize(need)} of free disk, "${this.path}" has ${formatSize(have)}`,
+        { facts: { missing: need - have } }
       )
     }
     const files = entries + Math.ceil(1.2 * state.entries) + spareInodes

@@ -55,6 +55,8 @@ export interface ReleaseFacts {
   readonly hasLaterCommand?: boolean
   readonly origin?: TreeOrigin
   readonly isPrivate?: boolean
+  /** Whether it names a release that it repairs. */
+  readonly fixes?: boolean
   /** Time limits from the rollout plan, if known. */
   readonly deadlines?: Deadlines
 }
@@ -80,6 +82,8 @@ export interface FileExecutorOptions {
   /** The fault, if the release needs `persist/` and its disk is missing. */
   readonly findMissingDisk?: (release: string) => Promise<string | null>
   readonly writes?: Pick<WriteMonitor, 'applyTo'>
+  /** Lets the copies of the app's data give way if `check` finds too little space in `folder`. */
+  readonly withRoom?: (release: string, folder: string, check: () => Promise<void>) => Promise<void>
   /** Receives failure messages; the journal keeps only the reason code. */
   readonly log?: Log
   readonly failures?: FailureRecorder
@@ -207,7 +211,7 @@ export class FileExecutor {
   async #perform(command: FileCommand): Promise<Event | null> {
     switch (command.tag) {
       case 'preflight':
-        await this.#preflight(command.release)
+        await this.#withRoom(command.release, () => this.#preflight(command.release))
         return { tag: 'preflighted', op: command.op }
       case 'verify': {
         const { op, release } = command
@@ -245,6 +249,10 @@ export class FileExecutor {
     await this.#home.preflight({ bytes, entries, ...(state === null ? {} : { state }) })
   }
 
+  async #withRoom(release: string, check: () => Promise<void>): Promise<void> {
+    await (this.#options.withRoom?.(release, this.#home.path, check) ?? check())
+  }
+
   /** The size of the live state; null if its class is never copied. */
   async #copySize({ release, gen }: Pair): Promise<Awaited<ReturnType<Home['stateSize']>> | null> {
     const path = this.#home.runSpec(release)
@@ -268,7 +276,8 @@ export class FileExecutor {
     await this.#checkSpec(spec)
     if (from !== null) await this.#checkAddresses(from.release, spec)
     if (plan.transition && from !== null) {
-      await this.#home.preflight({ bytes: 0, state: await this.#home.stateSize(from.gen) })
+      const state = await this.#home.stateSize(from.gen)
+      await this.#withRoom(release, () => this.#home.preflight({ bytes: 0, state }))
     }
     await writeParams(this.#disk, this.#home, { release, ota })
     await writeRunSpec(this.#disk, this.#home.runSpec(release), spec)

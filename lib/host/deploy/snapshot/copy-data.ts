@@ -58,7 +58,7 @@ export async function requireRoom(into: string, { bytes, files }: DataSize): Pro
   const [have, need] = [bavail * bsize, 2 * bytes + diskMarginBytes]
   if (have < need) {
     const text = `that needs ${formatSize(need)} of free disk, and there is ${formatSize(have)}`
-    throw new OtaError('NO_SPACE', text)
+    throw new OtaError('NO_SPACE', text, { facts: { missing: need - have } })
   }
   if (inodes > 0 && ffree < 4 * files) throw new OtaError('NO_SPACE', 'the disk has too few inodes')
 }

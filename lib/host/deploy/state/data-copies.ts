@@ -1,23 +1,22 @@
 /**
- * The folder `copies/`, which has the app's data as it was before another version first opened it.
+ * Copies the app's data before another version first opens it.
  * The node never restores a copy: it lacks newer writes, and a signer's record must not go back.
  */
 import * as fs from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { persistFolder } from '../../../core/artifact/symlink-rules.ts'
-import { fromText, toText } from '../../../core/base/bytes.ts'
+import type { Code } from '../../../core/base/error-codes.ts'
 import { attempt, isOtaError, orNull, OtaError } from '../../../core/base/errors.ts'
-import { SerialQueue } from '../../../core/base/queue.ts'
-import { inBackground } from '../../../core/base/resource.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { isBefore } from '../../../core/cutover/edges/operation.ts'
 import { stopsApp } from '../../../core/cutover/guard/app-state.ts'
-import type { CutoverState, Op } from '../../../core/cutover/state.ts'
+import type { Op } from '../../../core/cutover/state.ts'
+import { planRules } from '../../../core/evidence/modes.ts'
 import type { Pair } from '../../../core/records/current-pointer.ts'
-import * as json from '../../../core/records/json-format.ts'
-import { unlessGone } from '../../system/files.ts'
+import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { onDisk } from '../../system/system-errors.ts'
 import { copiesOnDisk } from '../home/ownership.ts'
+import { isRollbackPlan, type ReleaseFacts } from '../install/file-executor.ts'
 import {
   copyData,
   inOwnFolder,
@@ -27,29 +26,16 @@ import {
   type DataSize
 } from '../snapshot/copy-data.ts'
 import { copyLiveData } from '../snapshot/live-copy.ts'
-import type { HomeContext } from '../spec/installation.ts'
-import { addToDataHistory } from './data-history.ts'
+import { CopyStore, type CopyStoreDeps } from './copy-store.ts'
+import { addToDataHistory, readDataHistory } from './data-history.ts'
 
 const copyMs = SECOND
 /** A copy may take this share of what `maxPause` leaves. The new version needs the rest to start. */
 const pauseShare = 0.1
-/** There is more than one only after releases that may have damaged the data. */
-const copiesMax = 3
 /** For a moment in which the running app writes nothing. */
 const liveAttempts = 3
-/** A copy without this file is incomplete, or is being removed. */
-const recordFile = 'copy.json'
-
-const recordFormat = json.struct({
-  atMs: json.count,
-  /** The copy is from before this release. */
-  release: json.string,
-  /** The copy is removed together with this release. */
-  keptWith: json.string,
-  bytes: json.count
-})
-
-export type DataCopy = json.Infer<typeof recordFormat> & { readonly path: string }
+/** What a node reports to the signers instead of a message, which could name the app's files. */
+const causes: Partial<Record<Code, string>> = { OVER_LIMIT: 'slow', NO_SPACE: 'space', HELD: 'in-use' }
 
 /** `shared` is set if the versions overlap, and has the folders that the author has marked. */
 type Upgrade = Op & { readonly from: Pair; readonly shared?: readonly string[] }
@@ -60,12 +46,10 @@ interface Source {
   readonly size: DataSize
 }
 
-interface DataCopiesDeps extends HomeContext {
-  readonly state: () => CutoverState
+interface DataCopiesDeps extends CopyStoreDeps {
   /** Moves the files that the release newly lists under `persist` there. */
   readonly adoptFiles: (release: string) => Promise<void>
-  /** Whether the signers have published the release to undo another. */
-  readonly isRollback: (release: string) => boolean
+  readonly release: (name: string) => ReleaseFacts | null
   /** Its shared folders, if the node lets the release use data at once with the installed one. */
   readonly findSharedData: (release: string) => Promise<readonly string[] | null>
   /** False if a worker or job of the old version still runs after that time. */
@@ -73,30 +57,43 @@ interface DataCopiesDeps extends HomeContext {
 }
 
 export class DataCopies {
+  readonly store: CopyStore
   readonly #deps: DataCopiesDeps
-  readonly #folder: string
-  /** Flushes and removals, which must not lengthen a pause. */
-  readonly #background = new SerialQueue()
-  /** The name of the copy that is being made. */
-  #current: string | null = null
-  #copies: readonly DataCopy[] = []
+  /** Set if the last upgrade that needed a copy got none. */
+  #missing: { readonly release: string; readonly cause: string } | null = null
 
   constructor(deps: DataCopiesDeps) {
     this.#deps = deps
-    this.#folder = join(deps.home.path, 'copies')
+    this.store = new CopyStore(deps)
+    deps.home.gens.onReplaced = async (gen) => await this.store.takeGeneration(gen)
   }
 
-  /** Oldest first. */
-  async list(): Promise<readonly DataCopy[]> {
-    const { disk } = this.#deps
-    const copies: DataCopy[] = []
-    for (const name of (await orNull(() => disk.list(this.#folder))) ?? []) {
-      const path = join(this.#folder, name)
-      const read = async () => toText((await disk.read(join(path, recordFile))) ?? fromText(''))
-      const record = json.parseOr(recordFormat, (await orNull(read)) ?? '', () => null)
-      if (record !== null) copies.push({ ...record, path })
-    }
-    return copies.toSorted((a, b) => a.atMs - b.atMs)
+  /** Set until the node has made a copy, or has installed a release that needed none. */
+  get fault(): Pick<NodeFaults, 'missingCopy'> {
+    if (this.#missing === null) return {}
+    const { release, cause } = this.#missing
+    const { pointer, quarantine } = this.#deps.state()
+    const isLast =
+      pointer?.release === release || quarantine.some((one) => one.active && one.release === release)
+    return isLast ? { missingCopy: { cause } } : {}
+  }
+
+  async open(): Promise<void> {
+    const history = await readDataHistory(this.#deps.disk, this.#deps.home.path)
+    const last = history.findLast(({ what }) => what === 'data-copied' || what === 'data-not-copied')
+    if (last?.what === 'data-not-copied')
+      this.#missing = { release: last.release, cause: last.cause ?? 'error' }
+    this.store.tidy()
+  }
+
+  /** Runs a check of the free space, and again after earlier copies have given way to `release`. */
+  async withRoom(release: string, folder: string, check: () => Promise<void>): Promise<void> {
+    const error = await attempt(check, 'NO_SPACE')
+    if (!isOtaError(error)) return
+    const { policy, fixes = false } = this.#deps.release(release) ?? {}
+    const isUrgent = fixes || (policy !== undefined && planRules(policy).isImmediate)
+    await this.store.makeRoom(folder, Number(error.facts['missing'] ?? 0), isUrgent)
+    await check()
   }
 
   /** A release command opens the data first, while the old version still serves. */
@@ -114,7 +111,7 @@ export class DataCopies {
   }
 
   async #copyInUse(op: Upgrade | null): Promise<OtaError | null> {
-    if (op === null || (await this.#keepCopies(op))) return null
+    if (op === null || (await this.#prepare(op))) return null
     for (let tries = 1; ; tries++) {
       const error = await attempt(() => this.#copy(op, { timeMs: copyMs, isInUse: true }))
       if (!isOtaError(error)) return null
@@ -124,9 +121,14 @@ export class DataCopies {
 
   /** Call it before each write of the pointer. Never fails an upgrade. */
   async beforeFlip(): Promise<void> {
-    const { clock, state, awaitOldProcesses } = this.#deps
     const op = this.#upgrade()
-    if (op?.state !== 'cutover' || (await this.#keepCopies(op))) return
+    if (op?.state !== 'cutover') return
+    if (!(await this.#prepare(op))) await this.#copyInPause(op)
+    if (op.transition) this.store.expectGeneration(op.release, op.from)
+  }
+
+  async #copyInPause(op: Upgrade): Promise<void> {
+    const { clock, state, awaitOldProcesses } = this.#deps
     const leftMs = (state().gap?.endMs ?? Infinity) - clock.wallMs()
     const timeMs = Math.min(copyMs, pauseShare * leftMs)
     const endMs = clock.steadyMs() + timeMs
@@ -140,16 +142,12 @@ export class DataCopies {
 
   async #noteMissingCopy(op: Upgrade, error: OtaError): Promise<void> {
     const text = `upgrading without a copy of the app's data: ${error.message}`
-    await addToDataHistory(this.#deps, { release: op.release, what: 'data-not-copied', text })
-  }
-
-  /** Removes the copies that are kept with other releases, and what a crash has left. */
-  keepOnly(releases: readonly string[]): void {
-    this.#remove(({ keptWith }) => !releases.includes(keptWith))
+    this.#missing = { release: op.release, cause: causes[error.code] ?? 'error' }
+    await addToDataHistory(this.#deps, { ...this.#missing, what: 'data-not-copied', text })
   }
 
   async close(): Promise<void> {
-    await this.#background.idle()
+    await this.store.close()
   }
 
   /** Null unless another version is about to replace the installed one in an exclusive handover. */
@@ -168,24 +166,15 @@ export class DataCopies {
     return shared && { ...op, from: op.from, shared }
   }
 
-  /**
-   * If the installed release has failed, the data may be damaged, so the earlier copies are kept for
-   * one more version. Returns true if one is from an earlier attempt at this upgrade.
-   */
-  async #keepCopies(op: Upgrade): Promise<boolean> {
-    const { state, isRollback, adoptFiles } = this.#deps
+  /** Returns true if there is a copy from an earlier attempt at this upgrade. */
+  async #prepare(op: Upgrade): Promise<boolean> {
     const { release } = op.from
-    this.#copies = await this.list()
-    const isQuarantined = state().quarantine.some((one) => one.active && one.release === release)
-    if (op.reason === 'baseline-bad' || isQuarantined || isRollback(op.release))
-      await this.#keepWith(release)
-    await orNull(() => adoptFiles(op.release))
-    return this.#copies.some((copy) => copy.release === op.release && copy.keptWith === release)
-  }
-
-  async #keepWith(keptWith: string): Promise<void> {
-    this.#copies = this.#copies.map((copy) => ({ ...copy, keptWith }))
-    for (const copy of this.#copies) await orNull(() => this.#record(copy))
+    const { policy, fixes = false } = this.#deps.release(op.release) ?? {}
+    const hasFailed = op.reason === 'baseline-bad' || fixes || isRollbackPlan(policy)
+    await this.store.noteFailures(op.release, hasFailed ? release : null)
+    await orNull(() => this.#deps.adoptFiles(op.release))
+    const copies = await this.store.list()
+    return copies.some((copy) => copy.release === op.release && copy.keptWith === release)
   }
 
   /** Throws `HELD` if the data is in use, and has changed meanwhile. */
@@ -196,29 +185,23 @@ export class DataCopies {
     const sources = await measure()
     if (sources.length === 0) return
     const bytes = sources.reduce((sum, { size }) => sum + size.bytes, 0)
-    // Data that has lost half of its size may be damaged, although the app is healthy.
-    if (this.#copies.some((copy) => copy.bytes > 2 * bytes)) await this.#keepWith(op.from.release)
-    const earlier = this.#copies.filter(({ keptWith }) => keptWith === op.from.release)
-    if (earlier.length >= copiesMax) {
-      const text = `${this.#folder} has ${earlier.length} copies from before failed releases`
-      throw new OtaError('OVER_LIMIT', `${text}; delete those that you do not need`)
-    }
-    const atMs = Math.max(0, Math.floor(clock.wallMs()))
-    this.#current = `before-${op.release.slice(0, 8)}-${atMs}`
-    const path = join(this.#folder, this.#current)
+    const { store } = this
+    const { path, atMs } = await store.nextCopy(op.release)
+    store.current = basename(path)
     try {
       await disk.makeFolder(path, 0o700)
       for (const source of sources) await this.#copySource(source, path, endMs, op)
       if (isInUse && !op.shared && fingerprint(await measure()) !== fingerprint(sources))
         throw new OtaError('HELD', 'a process of the old version was still writing to it')
-      await this.#record({ path, atMs, bytes, release: op.release, keptWith: op.from.release })
+      const { release } = op
+      await store.record({ path, atMs, bytes, release, keptWith: op.from.release, hasFailed: false })
+      this.#missing = null
       const text = `copied the app's data to ${path}`
-      await addToDataHistory(this.#deps, { release: op.release, what: 'data-copied', text })
-      for (const { name } of sources) this.#later(async () => await syncDisk(join(path, name, '/')))
-      this.#remove(({ keptWith }) => keptWith !== op.from.release)
+      await addToDataHistory(this.#deps, { release, what: 'data-copied', text })
+      for (const { name } of sources) store.later(async () => await syncDisk(join(path, name, '/')))
     } finally {
-      this.#current = null
-      this.#remove(() => false)
+      store.current = null
+      store.tidy()
     }
   }
 
@@ -240,58 +223,22 @@ export class DataCopies {
     { name, path, size }: Source,
     copy: string,
     endMs: number,
-    { shared }: Upgrade
+    { shared, release }: Upgrade
   ): Promise<void> {
     const { clock, disk } = this.#deps
     const copyTo = async (folder: string, entry: string): Promise<void> => {
-      await requireRoom(folder, size)
+      await this.withRoom(release, folder, () => requireRoom(folder, size))
       const [into, limits] = [join(folder, entry), { size, timeMs: endMs - clock.steadyMs() }]
       if (shared === undefined) await copyData(path, into, limits)
       else await copyLiveData(path, into, { ...limits, clock, disk, shared })
     }
     await onDisk('copy', path, async () => {
       if ((await fs.stat(path)).dev === (await fs.stat(copy)).dev) return await copyTo(copy, name)
-      const [folder, entry] = [this.#otherDisks[name], String(this.#current)]
+      const [folder, entry] = [this.store.otherDisk(name), basename(copy)]
       await disk.makeFolder(folder, 0o700)
       await inOwnFolder(folder, async (own) => await copyTo(own, entry))
       await disk.makeLink(join(copy, name), join('..', '..', name, copiesOnDisk, entry))
     })
-  }
-
-  get #otherDisks(): Readonly<Record<Source['name'], string>> {
-    const { path } = this.#deps.home
-    return {
-      state: join(path, 'state', copiesOnDisk),
-      persist: join(path, persistFolder, copiesOnDisk)
-    }
-  }
-
-  async #record({ path, ...record }: DataCopy): Promise<void> {
-    const text = json.stringify(recordFormat, record)
-    await this.#deps.disk.writeDurable(join(path, recordFile), fromText(text))
-  }
-
-  /** Also removes every incomplete copy. */
-  #remove(isUnneeded: (copy: DataCopy) => boolean): void {
-    const { disk } = this.#deps
-    const isKept = async (name: string): Promise<boolean> =>
-      name === this.#current || (await disk.stat(join(this.#folder, name, recordFile))) !== null
-    const sweep = async (folder: string): Promise<void> => {
-      for (const name of await disk.list(folder))
-        if (!(await isKept(name))) await disk.remove(join(folder, name))
-    }
-    this.#later(async () => {
-      const unneeded = (await this.list()).filter(isUnneeded)
-      for (const { path } of unneeded) await disk.remove(join(path, recordFile))
-      if ((await disk.stat(this.#folder)) === null) return
-      await sweep(this.#folder)
-      for (const folder of Object.values(this.#otherDisks))
-        await onDisk('clean', folder, async () => await unlessGone(inOwnFolder(folder, sweep)))
-    })
-  }
-
-  #later(task: () => Promise<void>): void {
-    this.#background.run(async () => await orNull(task)).catch(inBackground)
   }
 }
 

@@ -11,8 +11,10 @@ const keptMax = 128
 const entryFormat = json.struct({
   atMs: json.count,
   release: json.string,
-  what: json.oneOf('exclusive', 'data-copied', 'data-not-copied'),
-  text: json.string
+  what: json.oneOf('exclusive', 'data-copied', 'data-not-copied', 'data-copy-removed'),
+  text: json.string,
+  /** Why no copy was made, as in `NodeFaults.missingCopy`. */
+  cause: json.optional(json.string)
 })
 const fileFormat = json.array(entryFormat)
 

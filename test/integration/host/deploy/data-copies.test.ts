@@ -5,6 +5,12 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { GIB, MIB } from '../../../../lib/core/base/units.ts'
 import { copyData, requireRoom } from '../../../../lib/host/deploy/snapshot/copy-data.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
+import type { CutoverState } from '../../../../lib/core/cutover/state.ts'
+import { Home } from '../../../../lib/host/deploy/home/home.ts'
+import { CopyStore } from '../../../../lib/host/deploy/state/copy-store.ts'
+import { realDisk } from '../../../../lib/host/system/disk.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 import { openOrdersNode, type OrdersNode } from '../../../support/host/orders-app.ts'
 import { waitFor } from '../../../support/wait.ts'
 
@@ -15,11 +21,28 @@ const destroy = "fs.writeFileSync(file, ''); process.exit(1)"
 async function copied({ host }: OrdersNode, file: string): Promise<readonly string[]> {
   const { copies } = host.daemon.deployer
   await host.daemon.deployer.idle()
-  await copies.close()
-  return (await copies.list()).map(({ path }) => fs.readFileSync(join(path, file), 'utf8').trim())
+  await copies.store.idle()
+  return (await copies.store.list()).map(({ path }) => fs.readFileSync(join(path, file), 'utf8').trim())
 }
 
-test('one whole copy is kept, and never restored', { timeout }, async (t) => {
+/** The letters of the failed releases from before which there is a copy. */
+async function failed({ host }: OrdersNode): Promise<readonly string[]> {
+  const { store } = host.daemon.deployer.copies
+  return store.failedAmong(await store.list()).map(({ release }) => release.charAt(0))
+}
+
+test('fixes of a healthy release keep the copy from before it', { timeout }, async (t) => {
+  const zero = { atStart: "fs.writeFileSync(file, 'balance=0\\n')" }
+  const node = await openOrdersNode(t, 'persist', { a: {}, b: zero, c: {}, d: {}, e: {}, f: {} })
+  await node.save('balance=7')
+  for (const letter of 'bcdef') t.is(await node.install(letter), letter)
+  const damaged = Array.from({ length: 3 }, () => 'balance=0')
+  t.alike(await copied(node, 'persist/data/orders'), ['balance=7', ...damaged])
+  t.alike(await failed(node), [])
+  t.ok((await node.history()).at(-1)?.startsWith('removed the copy'))
+})
+
+test('a whole copy is made, and never restored', { timeout }, async (t) => {
   const node = await openOrdersNode(t, 'state', { a: {}, b: {}, c: {}, d: { atStart: destroy } })
   const state = join(node.home, 'state', 'live')
   await node.save('one')
@@ -30,21 +53,22 @@ test('one whole copy is kept, and never restored', { timeout }, async (t) => {
   await node.install('b')
   await node.save('two')
   await node.install('c')
-  t.alike(await copied(node, 'state/orders'), ['one\ntwo'])
-  const [{ path } = { path: '' }] = await node.host.daemon.deployer.copies.list()
+  t.alike(await copied(node, 'state/orders'), ['one', 'one\ntwo'])
+  const [{ path } = { path: '' }] = await node.host.daemon.deployer.copies.store.list()
   const { mode, nlink } = fs.statSync(join(path, 'state/store/CORESTORE'))
   t.alike([mode & 0o777, nlink, fs.statSync(path).mode & 0o777], [0o640, 2, 0o700])
   t.is(fs.readlinkSync(join(path, 'state/link')), '/nowhere')
-  t.is(fs.readdirSync(join(node.home, 'copies')).length, 1)
+  t.is(fs.readdirSync(join(node.home, 'copies')).length, 2)
 
   t.is(await node.install('d'), 'c')
   t.alike(await node.orders(), [])
-  t.alike(await copied(node, 'state/orders'), ['one\ntwo'])
+  t.alike(await copied(node, 'state/orders'), ['one', 'one\ntwo', 'one\ntwo'])
+  t.alike(await failed(node), ['d'])
 })
 
 test('a copy of damaged data replaces no good one', { timeout }, async (t) => {
   const bad = { atStart: destroy }
-  const node = await openOrdersNode(t, 'persist', { a: {}, b: bad, c: {}, d: {} })
+  const node = await openOrdersNode(t, 'persist', { a: {}, b: bad, c: {} })
   await node.save('one')
   t.is(await node.install('b'), 'a')
   node.host.daemon.dispatch({ tag: 'clear', release: 'b'.repeat(52) })
@@ -53,8 +77,7 @@ test('a copy of damaged data replaces no good one', { timeout }, async (t) => {
   await node.save('two')
   await node.install('c')
   t.alike(await copied(node, 'persist/data/orders'), ['one', 'two'], 'the fix')
-  await node.install('d')
-  t.alike(await copied(node, 'persist/data/orders'), ['two'], 'they go with the previous version')
+  t.alike(await failed(node), ['b'], 'the failure is remembered')
 })
 
 test('the copy is made before a release command opens the data', { timeout }, async (t) => {
@@ -74,6 +97,9 @@ test('data that cannot be copied within maxPause is upgraded without', { timeout
   t.is(await node.install('b'), 'b')
   t.alike(await copied(node, 'state/orders'), [])
   t.ok((await node.history()).some((text) => /without a copy .* would take too long/.test(text)))
+  await node.host.stop()
+  await node.host.start()
+  t.alike(node.host.daemon.deployer.copies.fault, { missingCopy: { cause: 'slow' } })
 })
 
 test('a copy leaves room on the disk, and ends at its time limit', async (t) => {
@@ -107,9 +133,44 @@ test(
     await node.install('b')
     await node.save('two')
     await node.install('c')
-    t.alike(await copied(node, 'persist/data/orders'), ['one\ntwo'])
+    t.alike(await copied(node, 'persist/data/orders'), ['one', 'one\ntwo'])
     const copies = join(disk, '.upswell-copies')
+    const { store } = node.host.daemon.deployer.copies
+    fs.rmSync((await store.list())[0]?.path ?? '', { recursive: true })
+    store.tidy()
     await waitFor('one copy', () => fs.readdirSync(copies).length === 1)
     t.alike(fs.readdirSync(join(copies, String(fs.readdirSync(copies)[0]))), ['data'])
   }
 )
+
+const canMount = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt']).status === 0
+
+test('copies give way before a write of the app fails', { timeout, skip: !canMount }, async (t) => {
+  const child = join(import.meta.dirname, 'copy-space-child.js')
+  const script = 'mount -t tmpfs -o size=200m tmpfs "$1" && exec "$0" "$2" "$1"'
+  const args = ['-rm', 'sh', '-c', script, process.execPath, await t.tmp(), child]
+  t.alike(execFileSync('unshare', args, { encoding: 'utf8' }).trim().split('\n'), [
+    'too large: failed,first,on-trial,renamed,second,third',
+    'a download: failed,first,on-trial,renamed,third',
+    'the app: failed,on-trial,renamed'
+  ])
+})
+
+test('a migrated generation joins its copy instead of being deleted', async (t) => {
+  const [disk, path] = [realDisk(), join(await t.tmp(), 'home')]
+  const home = new Home(disk, path)
+  await home.prepare()
+  const state = () => ({ pointer: null, op: null, quarantine: [] }) as unknown as CutoverState
+  const store = new CopyStore({ clock: new DrivenClock(), disk, log: noop, home, state })
+  home.gens.onReplaced = async (gen) => await store.takeGeneration(gen)
+  const gen = await home.gens.fresh({ schema: 1, class: 'snapshot', from: null, op: 1 })
+  fs.writeFileSync(join(home.gens.path(gen), 'orders'), 'balance=7')
+  const next = await home.gens.make({ schema: 2, class: 'snapshot', from: gen, op: 2 })
+  await home.gens.seal(next)
+  store.expectGeneration('b'.repeat(52), { release: 'a'.repeat(52), gen })
+  await home.gens.gc([next])
+  await store.close()
+  const [copy] = await store.list()
+  t.alike([fs.readFileSync(`${copy?.path}/state/orders`, 'utf8'), copy?.bytes], ['balance=7', 9])
+  t.alike(fs.readdirSync(home.gens.folder).toSorted(), [next, `${next}.meta`, 'last'])
+})

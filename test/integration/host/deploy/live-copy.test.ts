@@ -91,7 +91,7 @@ test('an app that overlaps gets its copy before the new version opens the data',
     b: { atStart: `${open}; db.exec('delete from accounts')` }
   })
   t.is(await node.install('b'), 'b')
-  const [copy] = await node.host.daemon.deployer.copies.list()
+  const [copy] = await node.host.daemon.deployer.copies.store.list()
   const db = new DatabaseSync(join(String(copy?.path), 'persist/data/orders.db'))
   t.is(db.prepare('select * from accounts').all().length, 1)
   db.close()

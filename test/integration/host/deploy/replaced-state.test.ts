@@ -171,6 +171,6 @@ test(
     t.is(await node.install('b'), 'b')
     t.alike([await node.orders(), host.daemon.deployer.persistDisk.fault], [['moved', 'new'], null])
     t.is(fs.readFileSync(join(home, '../disk/orders'), 'utf8'), 'moved\nnew\n')
-    t.is((await host.daemon.deployer.copies.list()).length, 1)
+    t.is((await host.daemon.deployer.copies.store.list()).length, 1)
   }
 )
