@@ -1,4 +1,6 @@
 import { dirname, resolve } from 'node:path'
+import { isOtaError, orNull } from '../core/base/errors.ts'
+import { diskError } from '../host/system/system-errors.ts'
 import { alloc, toHex, type Bytes } from '../core/base/bytes.ts'
 import { blockingDisk } from '../host/system/blocking-disk.ts'
 import { realClock } from '../host/system/clock.ts'
@@ -17,15 +19,15 @@ export function openContext(home: string | null, env: Environment): PublisherCon
   const disk = blockingDisk({ stampClock: Date.now })
   const random = realRandom()
   // Several commands may write to a home at once, so each needs its own temporary file.
+  // Outside the home, a fixed name could be that of a user's file.
   const writeDurable = async (path: string, bytes: Bytes): Promise<void> => {
-    if (!path.startsWith(paths.home)) return await disk.writeDurable(path, bytes)
     const temporary = `${path}.${toHex(random.fill(alloc(4)))}.tmp`
     try {
       await disk.create(temporary, bytes, 0o600)
       await disk.rename(temporary, path)
     } catch (error) {
-      await disk.remove(temporary)
-      throw error
+      await orNull(() => disk.remove(temporary))
+      throw isOtaError(error) ? diskError('write', path, error.cause) : error
     }
     await disk.syncFolder(dirname(path))
   }

@@ -444,7 +444,11 @@ function releaseFacts(
   const { epoch, seq } =
     earlier?.body ?? (isRollbackPlan(policy) ? { epoch: 0, seq: 0 } : known.body)
   const origin = { channel, epoch, seq }
-  const flags = { hasLaterCommand, isPrivate: isPrivate(known.body), fixes: known.body.fixes !== null }
+  const flags = {
+    hasLaterCommand,
+    isPrivate: isPrivate(known.body),
+    fixes: known.body.fixes !== null
+  }
   return { ...found, kind, policy, origin, ...flags }
 }
 

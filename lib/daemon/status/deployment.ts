@@ -118,7 +118,9 @@ export async function readDeploymentView(
   const copies = await deployer.copies.store.list()
   const failed = deployer.copies.store.failedAmong(copies)
   const isFailing = deployer.failures.all.some(({ release }) => release === running)
-  const dataCopies = copies.filter((one) => one.bytes > 0 && (failed.includes(one) || (isFailing && one.release === running)))
+  const dataCopies = copies.filter(
+    (one) => one.bytes > 0 && (failed.includes(one) || (isFailing && one.release === running))
+  )
   const { unfollowed } = deployer.hooks.final
   return {
     ...added,

@@ -64,6 +64,9 @@ export type Hashing = 'all' | 'changed' | 'recent' | 'none'
 const cacheFolder = /(?:^|\/)(?:__pycache__|node_modules\/\.cache|\.next\/cache|tmp\/cache)(?:\/|$)/
 /** Inside an unsigned folder, such as uploads, this name may be anyone's choice. */
 const genericCacheFolder = /(?:^|\/)\.cache(?:\/|$)/
+const pidFile = /^(?:(?:tmp|var)\/)?(?:(?:pids|run)\/)?[^/]+\.pid$/
+/** A larger file has more than a process id and an address, whatever its name. */
+const pidFileBytesMax = 256
 const entriesPerTurn = 500
 /** Longer than a tick of the clock with which the kernel dates files. */
 export const fileClockTickMs = 20
@@ -241,7 +244,7 @@ class Comparison {
     if (++this.#visited % entriesPerTurn === 0) await yieldToEvents()
     const { caches, transient } = this.#changes
     if (cacheFolder.test(path)) caches.push(path)
-    else if (found.isSocket() || found.isFIFO() || (found.isFile() && isPidFile(path))) {
+    else if (found.isSocket() || found.isFIFO() || (found.isFile() && this.#isPidFile(path))) {
       transient.push(path)
     } else if (found.isDirectory()) {
       // A name that is not UTF-8 no longer refers to the folder once decoded.
@@ -254,6 +257,11 @@ class Comparison {
       return hasData
     } else return true
     return false
+  }
+
+  #isPidFile(path: string): boolean {
+    if (!pidFile.test(path)) return false
+    return (lstatSync(this.#locate(path), { throwIfNoEntry: false })?.size ?? 0) <= pidFileBytesMax
   }
 
   #isPersistLink(path: string, found: Dirent): boolean {
@@ -274,8 +282,4 @@ class Comparison {
 
 function intactKey({ path }: FileEntry, { ino }: BigIntStats): string {
   return `${ino}/${path}`
-}
-
-function isPidFile(path: string): boolean {
-  return /^(?:(?:tmp|var)\/)?(?:(?:pids|run)\/)?[^/]+\.pid$/.test(path)
 }

@@ -49,7 +49,12 @@ export async function history(context: CommandContext): Promise<CommandResult> {
   const { rows: steps, fault } = parseHistory(bytes, await readShadowReports(realDisk(), home))
   const rows = withEntries(
     withKills(steps, readKills(home)),
-    (await readDataHistory(realDisk(), home)).map(({ cause: _, ...entry }) => entry)
+    (await readDataHistory(realDisk(), home)).map(({ atMs, release, what, text }) => ({
+      atMs,
+      release,
+      what,
+      text
+    }))
   )
   const labelOf = await loadLabels(home)
   const labelled = rows.map((row) => ({ ...row, label: labelOf(row.release) }))

@@ -118,7 +118,8 @@ export async function showReview(
   const unsupported = unsupportedNodesWarning(input.statuses ?? [])
   if (unsupported !== null) out.warn(unsupported)
   if (draft.body.tag === 'release')
-    for (const text of missingCopyWarnings(input.nodes ?? [], draft.body.release.channel)) out.warn(text)
+    for (const text of missingCopyWarnings(input.nodes ?? [], draft.body.release.channel))
+      out.warn(text)
   if (draft.body.tag === 'trust' && input.trustState !== null) {
     const { warnOfEnrolChanges } = await import('../../../publisher/operations/enrol-warnings.ts')
     warnOfEnrolChanges(context, input.trustState, draft.body.trust)

@@ -8,6 +8,7 @@ import { diskMarginBytes } from '../../../core/base/limits.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { formatSize } from '../../../core/base/units.ts'
 import {
+  isReleaseName,
   tryDecodePointer,
   type Pointer,
   type ReleaseName
@@ -283,9 +284,10 @@ export class Home {
   async gc(keep: readonly ReleaseName[]): Promise<void> {
     const folder = join(this.path, 'versions')
     for (const name of await this.#disk.list(folder)) {
-      if (!keep.includes(name.replace(/\.(run|params|shipped|tmp|run\.tmp|params\.tmp)$/, ''))) {
+      // Any other name is the operator's.
+      const release = name.replace(/\.(run|params|shipped|tmp|run\.tmp|params\.tmp)$/, '')
+      if (isReleaseName(release) && !keep.includes(release))
         await this.#disk.remove(join(folder, name))
-      }
     }
     const pointer = await this.pointer()
     if (pointer?.phase !== 'committed') return

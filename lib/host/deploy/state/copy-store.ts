@@ -86,11 +86,13 @@ export class CopyStore {
     const { pointer, op, quarantine } = this.#deps.state()
     const newestMs = copies.at(-1)?.atMs ?? 0
     // Version 0.34.0 recorded nothing, and kept an earlier copy only after a failure.
-    return copies.filter(({ atMs, release, keptWith, hasFailed = release !== pointer?.release }) => {
-      const isUndone = keptWith === pointer?.release && op?.release !== release
-      const isQuarantined = quarantine.some((one) => one.active && one.release === release)
-      return (hasFailed || isUndone || isQuarantined) && newestMs - atMs < failureHoldMs
-    })
+    return copies.filter(
+      ({ atMs, release, keptWith, hasFailed = release !== pointer?.release }) => {
+        const isUndone = keptWith === pointer?.release && op?.release !== release
+        const isQuarantined = quarantine.some((one) => one.active && one.release === release)
+        return (hasFailed || isUndone || isQuarantined) && newestMs - atMs < failureHoldMs
+      }
+    )
   }
 
   /** Records the failures before an upgrade to `next` hides them. `failed` is a further one, or null. */
@@ -113,9 +115,13 @@ export class CopyStore {
   /** Reserves a place for the generation that a migration leaves, which is the copy of that state. */
   expectGeneration(release: string, from: Pair): void {
     this.later(async () => {
-      const isOwn = (one: DataCopy): boolean => one.release === release && one.keptWith === from.release
+      const isOwn = (one: DataCopy): boolean =>
+        one.release === release && one.keptWith === from.release
       const empty = { release, keptWith: from.release, bytes: 0, hasFailed: false }
-      const copy = (await this.list()).find(isOwn) ?? { ...empty, ...(await this.nextCopy(release)) }
+      const copy = (await this.list()).find(isOwn) ?? {
+        ...empty,
+        ...(await this.nextCopy(release))
+      }
       await this.#deps.disk.makeFolder(copy.path, 0o700)
       await this.record({ ...copy, gen: from.gen })
     })
@@ -200,19 +206,17 @@ export class CopyStore {
   }
 
   async #withDisks() {
-    const read = async (copy: DataCopy & KeptCopy) => {
-      const found = await Promise.all(parts.map((part) => readDisk(join(copy.path, part))))
-      const disks = found.filter((disk) => disk !== null)
-      return { ...copy, disks, freeBytes: Math.min(...disks.map(({ freeBytes }) => freeBytes)) }
-    }
-    return await Promise.all((await this.#kept()).map(read))
+    return await Promise.all((await this.#kept()).map(withDisks))
   }
 
   /** Removes one copy at a time, since some file systems show the freed space late. */
   async #watch(): Promise<void> {
     const copies = await this.#withDisks()
     const leastFree = Math.min(...copies.map(({ freeBytes }) => freeBytes))
-    const delayMs = Math.max(pollMs.least, Math.min(pollMs.most, (SECOND * leastFree) / writtenPerSecond))
+    const delayMs = Math.max(
+      pollMs.least,
+      Math.min(pollMs.most, (SECOND * leastFree) / writtenPerSecond)
+    )
     this.#cancelTimer()
     if (copies.length === 0 || this.#isClosed) return
     this.#cancelTimer = this.#deps.clock.after(delayMs, () => this.later(() => this.#watch()))
@@ -234,7 +238,8 @@ export class CopyStore {
     for (const name of await disk.list(this.folder)) {
       const path = join(this.folder, name)
       const isOwn = copyName.test(name) && name !== this.current
-      if (isOwn && (await disk.stat(join(path, recordFile))) === null) await this.#removeFolder(path)
+      if (isOwn && (await disk.stat(join(path, recordFile))) === null)
+        await this.#removeFolder(path)
       for (const part of parts) linked.add(basename(linkTarget(join(path, part)) ?? ''))
     }
     const sweep = async (folder: string): Promise<void> => {
@@ -251,6 +256,12 @@ export class CopyStore {
       await addToDataHistory(this.#deps, { release, what: 'data-copy-removed', text })
     }
   }
+}
+
+async function withDisks(copy: DataCopy & KeptCopy) {
+  const found = await Promise.all(parts.map((part) => readDisk(join(copy.path, part))))
+  const disks = found.filter((disk) => disk !== null)
+  return { ...copy, disks, freeBytes: Math.min(...disks.map(({ freeBytes }) => freeBytes)) }
 }
 
 /** Null if the folder cannot be reached. */

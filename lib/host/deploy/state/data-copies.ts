@@ -35,7 +35,11 @@ const pauseShare = 0.1
 /** For a moment in which the running app writes nothing. */
 const liveAttempts = 3
 /** What a node reports to the signers instead of a message, which could name the app's files. */
-const causes: Partial<Record<Code, string>> = { OVER_LIMIT: 'slow', NO_SPACE: 'space', HELD: 'in-use' }
+const causes: Partial<Record<Code, string>> = {
+  OVER_LIMIT: 'slow',
+  NO_SPACE: 'space',
+  HELD: 'in-use'
+}
 
 /** `shared` is set if the versions overlap, and has the folders that the author has marked. */
 type Upgrade = Op & { readonly from: Pair; readonly shared?: readonly string[] }
@@ -74,13 +78,16 @@ export class DataCopies {
     const { release, cause } = this.#missing
     const { pointer, quarantine } = this.#deps.state()
     const isLast =
-      pointer?.release === release || quarantine.some((one) => one.active && one.release === release)
+      pointer?.release === release ||
+      quarantine.some((one) => one.active && one.release === release)
     return isLast ? { missingCopy: { cause } } : {}
   }
 
   async open(): Promise<void> {
     const history = await readDataHistory(this.#deps.disk, this.#deps.home.path)
-    const last = history.findLast(({ what }) => what === 'data-copied' || what === 'data-not-copied')
+    const last = history.findLast(
+      ({ what }) => what === 'data-copied' || what === 'data-not-copied'
+    )
     if (last?.what === 'data-not-copied')
       this.#missing = { release: last.release, cause: last.cause ?? 'error' }
     this.store.tidy()
@@ -194,7 +201,14 @@ export class DataCopies {
       if (isInUse && !op.shared && fingerprint(await measure()) !== fingerprint(sources))
         throw new OtaError('HELD', 'a process of the old version was still writing to it')
       const { release } = op
-      await store.record({ path, atMs, bytes, release, keptWith: op.from.release, hasFailed: false })
+      await store.record({
+        path,
+        atMs,
+        bytes,
+        release,
+        keptWith: op.from.release,
+        hasFailed: false
+      })
       this.#missing = null
       const text = `copied the app's data to ${path}`
       await addToDataHistory(this.#deps, { release, what: 'data-copied', text })

@@ -106,6 +106,9 @@ class PersistFolder {
       if ((await origin.isShipped(path, source)) || (await this.#isSame(source, target))) {
         await fs.unlink(source)
       } else if (origin.replaces && from.mtimeMs > to.mtimeMs && !hasJournal(target)) {
+        // An app that could not reach its file may have begun a new one.
+        if (to.size > 2 * from.size && to.dev === from.dev)
+          await fs.rename(target, `${source}.earlier`)
         await this.#move(source, target, path, origin)
       }
     }

@@ -29,7 +29,11 @@ for (const [atMs, [release, mib]] of Object.entries(copies).entries()) {
   await store.record({ path: copy, atMs, release, keptWith: '', bytes: mib * MIB, hasFailed })
 }
 const left = (): string =>
-  fs.globSync('*/persist/*', { cwd: store.folder }).map((file) => file.split('/')[2]).toSorted().join()
+  fs
+    .globSync('*/persist/*', { cwd: store.folder })
+    .map((file) => file.split('/')[2] ?? '')
+    .toSorted()
+    .join()
 const report = (step: string): void => void process.stdout.write(`${step}: ${left()}\n`)
 
 await store.makeRoom(path, 100 * MIB, false)

@@ -22,7 +22,9 @@ async function copied({ host }: OrdersNode, file: string): Promise<readonly stri
   const { copies } = host.daemon.deployer
   await host.daemon.deployer.idle()
   await copies.store.idle()
-  return (await copies.store.list()).map(({ path }) => fs.readFileSync(join(path, file), 'utf8').trim())
+  return (await copies.store.list()).map(({ path }) =>
+    fs.readFileSync(join(path, file), 'utf8').trim()
+  )
 }
 
 /** The letters of the failed releases from before which there is a copy. */
@@ -160,8 +162,14 @@ test('a migrated generation joins its copy instead of being deleted', async (t) 
   const [disk, path] = [realDisk(), join(await t.tmp(), 'home')]
   const home = new Home(disk, path)
   await home.prepare()
-  const state = () => ({ pointer: null, op: null, quarantine: [] }) as unknown as CutoverState
-  const store = new CopyStore({ clock: new DrivenClock(), disk, log: noop, home, state })
+  const idle = { pointer: null, op: null, quarantine: [] } as unknown as CutoverState
+  const store = new CopyStore({
+    clock: new DrivenClock(),
+    disk,
+    log: noop,
+    home,
+    state: () => idle
+  })
   home.gens.onReplaced = async (gen) => await store.takeGeneration(gen)
   const gen = await home.gens.fresh({ schema: 1, class: 'snapshot', from: null, op: 1 })
   fs.writeFileSync(join(home.gens.path(gen), 'orders'), 'balance=7')

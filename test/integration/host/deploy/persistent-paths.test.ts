@@ -1,4 +1,13 @@
-import { chmodSync, linkSync, mkdirSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs'
+import {
+  chmodSync,
+  linkSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import test from 'brittle'
 import * as fc from 'fast-check'
@@ -68,6 +77,19 @@ test('rescued files are adopted, and the loser of a conflict is kept', async (t)
   await node.run(c, {}, { persist })
   t.alike(node.contents('persist'), { ...live, 'var/data/a': 'a' })
   t.alike(node.contents('rescued/aaaaaaaa'), lost)
+})
+
+test('a file that the app has begun anew does not delete a much larger one', async (t) => {
+  const node = await TreeHome.create(t)
+  await node.run(a, {}, { persist })
+  await node.write(a, { 'app.db': 'all the rows' })
+  utimesSync(join(node.home.path, 'persist/app.db'), 1, 1)
+  chmodSync(node.home.tree(a), 0o755)
+  rmSync(join(node.home.tree(a), 'app.db'))
+  await node.write(a, { 'app.db': 'new' })
+  await node.files.prepareToRun(a, { isUpgrade: false })
+  t.is(node.read(a, 'app.db'), 'new')
+  t.alike(node.contents('rescued'), { 'aaaaaaaa/app.db.earlier': 'all the rows' })
 })
 
 test('a release that forgot to persist cannot replace the data', async (t) => {

@@ -163,3 +163,15 @@ test('a release first runs from exactly the signed files', async (t) => {
   t.is(node.read(a, 'node_modules/a.js'), null)
   t.alike(Object.values(node.contents('damaged')), ['unsigned'])
 })
+
+test("a name alone deletes neither a large PID file nor the operator's copy of a release", async (t) => {
+  const node = await TreeHome.create(t)
+  const records = 'record\n'.repeat(100)
+  await node.run(a)
+  await node.write(a, { 'server.pid': '123', 'patients.pid': records })
+  writeFileSync(`${node.home.tree(a)}.backup`, 'edits')
+  await node.run(b)
+  await node.keepOnly(b)
+  t.alike(node.contents('rescued'), { 'aaaaaaaa/patients.pid': records })
+  t.ok(existsSync(`${node.home.tree(a)}.backup`))
+})

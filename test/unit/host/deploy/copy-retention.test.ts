@@ -10,6 +10,7 @@ import {
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 
 const copyAt = (atMs: number, more = {}): KeptCopy => ({ atMs, bytes: GIB, isHeld: false, ...more })
+const at = (free: number, ...copies: KeptCopy[]) => copyToGiveUp(copies, () => free)
 
 function afterRelease(copies: readonly KeptCopy[], copy: KeptCopy): readonly KeptCopy[] {
   const all = [...copies, copy]
@@ -44,14 +45,16 @@ test('the copy from before a bad release outlasts its fixes, also after a weeken
     const fixes = Array.from({ length: 8 }, (_, n) => badMs + waitMs + n * 10 * MINUTE)
     const times = [0, 7 * DAY, 14 * DAY, badMs - 9 * HOUR, badMs, ...fixes]
     const copies = times.map((ms) => copyAt(ms)).reduce(afterRelease, [])
-    t.ok(copies.some(({ atMs }) => atMs === badMs), `after ${waitMs} ms`)
+    t.ok(
+      copies.some(({ atMs }) => atMs === badMs),
+      `after ${waitMs} ms`
+    )
   }
 })
 
 test('copies give way to the app in order, but not a held one, and not in vain', (t) => {
   const [old, first, newest] = [copyAt(0), copyAt(5 * DAY), copyAt(5 * DAY + HOUR)]
   t.alike(removalOrder([old, first, newest]), [old, newest, first])
-  const at = (free: number, ...copies: KeptCopy[]) => copyToGiveUp(copies, () => free)
   t.is(at(2 * GIB, old, first, newest), null)
   t.is(at(GIB, old, first, newest), old)
   t.is(at(0, first, newest), newest)
