@@ -283,8 +283,9 @@ function stall(facts: OutlookFacts): Need | null {
   const { view, nodes, release, problems } = facts
   const stop = abort(facts)
   if (facts.lacksMembers === true) {
-    const text = 'no member can report on it: nodes need an invite'
-    return { cause: 'stalled', text, remedies: [showNodes, stop] }
+    const text = 'it waits for a tester, but no node has an invite'
+    const goOn = remedy('to go on without a tester', { kind: 'widen-all', release })
+    return { cause: 'stalled', text, remedies: [goOn, showNodes, stop] }
   }
   const outage = presentOutage(facts)
   if (outage !== undefined) {

@@ -14,6 +14,7 @@ export function isPlainNode(): boolean {
 }
 
 /** Whether this is a Node single executable application, or one made by pkg. */
-function isSingleExecutable(): boolean {
+export function isSingleExecutable(): boolean {
+  if (isBare()) return false
   return 'pkg' in process.versions || process.getBuiltinModule('node:sea').isSea()
 }

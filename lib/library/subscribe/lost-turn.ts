@@ -1,5 +1,5 @@
 /** Asks again about a release whose turn has come, since a rollout can stop during a download. */
-import { equal, toHex } from '../../core/base/bytes.ts'
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { findLostGround } from '../../core/rollout/decide/turn.ts'
 import type { ConditionId, Decision } from '../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../core/rollout/state/input.ts'
@@ -34,10 +34,20 @@ export function findObstacle({ input, decision }: Decided, release: string): str
     'equal',
     'requirements'
   ]
-  // Such a rollout counts its places, and cannot wait for a download to be used.
+  // Such a rollout does not wait for a download to be used, and failures may have blocked it since.
   if (input.pool.rollout(toHex(id))?.rules.isIntermittent === true) blocking.push('place', 'gate')
   const unmet = decision.conditions.find(
     (entry) => entry.ok === false && blocking.includes(entry.id)
   )
   return unmet?.text ?? null
+}
+
+type Offer = DecideInput['self']['offer']
+
+/** The offer of `release`, which keeps its time if it is the same as before. */
+export function nextOffer(before: Offer, release: Bytes | null, nowMs: number): Offer {
+  if (release === null) return undefined
+  return before !== undefined && equal(before.release, release)
+    ? before
+    : { release, sinceMs: nowMs }
 }

@@ -2,6 +2,7 @@
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { isOlderRelease } from '../../core/base/version-order.ts'
 import { isHotfix } from '../../core/records/authority/pace-extension.ts'
+import { treesKey } from '../../core/records/authority/release.ts'
 import { requirementsOf } from '../../core/records/authority/requirements-extension.ts'
 import {
   findUnmet,
@@ -15,6 +16,7 @@ import { floors, refusals } from '../../core/trust/queries/release-permission.ts
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases, compareToInstalled } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { Decided } from './lost-turn.ts'
 import { toReleaseInfo } from './release-info.ts'
@@ -66,11 +68,25 @@ export function findNotices(decided: Decided, host: Host, installed: Installed):
   return { ...(required && { required }), ...(incompatible && { incompatible }) }
 }
 
+/** Whether a release is a rollback to the files that are installed, as after a failure here. */
+export function returnsTo(
+  trustState: TrustState,
+  known: KnownRelease,
+  { id, label }: Installed
+): boolean {
+  const own = id && findHeldRelease(trustState, id)?.body
+  // An older release stands in for a bundled version that has not been published.
+  if (!own || (label !== undefined && label !== own.label)) return false
+  const isSame = treesKey(own.artifacts) === treesKey(known.body.artifacts)
+  return isSame && isRollbackRelease(trustState, known)
+}
+
 function whyRequired(
   { input: { trustState, self }, decision: { act } }: Decided,
   pending: readonly KnownRelease[],
-  { id, label }: Installed
+  installed: Installed
 ): Notices['required'] {
+  const { id, label } = installed
   // A first install is no update.
   if (id === null && label === undefined) return undefined
   const isBelowFloor =
@@ -84,7 +100,7 @@ function whyRequired(
   if (isBelowFloor && hasUpdate) return 'floor'
   if (act.tag === 'rollback' || (act.tag === 'upgrade' && act.ground === 'restore'))
     return 'rollback'
-  if (!hasUpdate) return undefined
+  if (!hasUpdate || (pending[0] && returnsTo(trustState, pending[0], installed))) return undefined
   // A later release contains a hotfix that the program has missed, unless that was rolled back.
   const undone = pending.flatMap((known) => rolledBackBy(trustState, known) ?? []).map(toHex)
   const urgent = pending.find((known, index) =>

@@ -33,7 +33,7 @@ const names: Readonly<Record<keyof SubscribeOptions, null>> = {
 
 export const subscribeOptionNames: readonly string[] = Object.keys(names)
 
-/** Throws `USAGE` for an unknown option, and for an `installer` that is no version. */
+/** Throws `USAGE` for an unknown option, an `installer` that is no version, and an old `store`. */
 export function checkOptionNames(options: object, known: readonly string[]): void {
   for (const [name, value] of Object.entries(options)) {
     if (!known.includes(name)) {
@@ -42,7 +42,20 @@ export function checkOptionNames(options: object, known: readonly string[]): voi
     }
     if (name === 'installer' && value !== undefined && !isVersion(value))
       throw new OtaError('USAGE', 'the option "installer" must be a version such as "2.0.0"')
+    if (name === 'store' && value !== undefined) checkStore(value as AppStore | null)
   }
+}
+
+interface AppStore {
+  readonly storage?: { readonly hasCore?: unknown }
+}
+
+/** A Corestore does not tell its version, so this looks for the newest method that downloads need. */
+function checkStore(store: AppStore | null): void {
+  if (typeof store?.storage?.hasCore === 'function') return
+  throw new OtaError('USAGE', 'the option "store" must be a Corestore of version 7.7.0 or later', {
+    hint: 'update corestore and its dependencies, or leave out "store"'
+  })
 }
 
 export function isVersion(value: unknown): value is string {

@@ -35,7 +35,7 @@ import { parseStoredParams, type ReleaseParams } from './release-params.ts'
 import { openComponents, type Components, type SubscriptionIo } from './components.ts'
 import type { Seeding } from './release-folders.ts'
 import { SubscriptionStatus, type RecordedMetrics } from './fleet-report.ts'
-import { findObstacle, isWithdrawn, type Decided } from './lost-turn.ts'
+import { findObstacle, isWithdrawn, nextOffer, type Decided } from './lost-turn.ts'
 import { lacksReporters, noReportersText } from './missing-reporters.ts'
 import { TreeFetcher, type TreeRequest } from './tree-fetcher.ts'
 import type {
@@ -85,6 +85,7 @@ export class SubscriptionNode extends Resource {
   readonly #eras: SubscriptionEras
   #components: Components | null = null
   #staged: Bytes | null = null
+  #offer: DecideInput['self']['offer']
   #latest: Decided | null = null
   readonly #fetcher: TreeFetcher
   readonly #driver: SubscriptionDriver | undefined
@@ -233,7 +234,7 @@ export class SubscriptionNode extends Resource {
   async fetch(
     name: string,
     folder: string,
-    options: Omit<TreeRequest, 'release' | 'artifact' | 'folder'>
+    options: Omit<TreeRequest, 'release' | 'artifact' | 'folder'> & { readonly isPrefetch?: boolean }
   ): Promise<void> {
     const { authority, memory, gossip, folders } = this.components
     const { trustState } = authority
@@ -244,6 +245,7 @@ export class SubscriptionNode extends Resource {
     const release = toReleaseInfo(known, this.#platform)
     const onProgress = createProgressReporter(this.#io.clock, this.#events, release)
     const validate = async (tree: string): Promise<void> => {
+      if (options.isPrefetch === true) return
       // A release that has been in use passed before, and a rollback must not fail.
       const isKnownGood = [memory.value.running, memory.value.previous].includes(name)
       const check = { release, artifact, signal: options.signal }
@@ -263,7 +265,7 @@ export class SubscriptionNode extends Resource {
       this.#scheduleReconcile(fetchRetryMs)
       throw error
     }
-    this.#decisionEvents.unusedTurns.delete(name)
+    if (options.isPrefetch !== true) this.#decisionEvents.unusedTurns.delete(name)
     await folders.add(name, folder)
     this.#events.emit({ tag: 'fetched', release, folder })
   }
@@ -311,7 +313,7 @@ export class SubscriptionNode extends Resource {
     const base = this.#input(nowMs, eras.facts)
     const input = this.#driver?.prepareInput(base) ?? base
     const { decision, published } = participant.step(input)
-    this.#warnOfMissingReporters(lacksReporters(input, decision))
+    this.#logMissingReporters(lacksReporters(input, decision))
     // Events do not wait for the write: the app must learn of an abort even on a full disk.
     published.catch((error: unknown) => this.#writeFailed(error))
     this.#latest = { input, decision }
@@ -323,6 +325,7 @@ export class SubscriptionNode extends Resource {
     const context = { nowMs, previous, host: this.#host, notices: () => this.notices() }
     this.#decisionEvents.update(decision, this.#admitted(), context)
     const { act } = decision
+    this.#offer = nextOffer(this.#offer, act.tag === 'upgrade' ? act.release : null, nowMs)
     if (act.tag === 'fetch') {
       // The app fetches on `turn`, so treat the release as already staged.
       this.#staged = act.release
@@ -345,13 +348,9 @@ export class SubscriptionNode extends Resource {
     if (lifted !== null) memory.set(lifted)
   }
 
-  #warnOfMissingReporters(isLacking: boolean): void {
-    if (isLacking && !this.#lacksReporters) {
+  #logMissingReporters(isLacking: boolean): void {
+    if (isLacking && !this.#lacksReporters)
       this.#io.log('subscribe.no-reporters', { text: noReportersText })
-      if (this.#options.log === undefined) {
-        process.emitWarning(noReportersText, { code: 'UPSWELL_NO_REPORTERS' })
-      }
-    }
     this.#lacksReporters = isLacking
   }
 
@@ -382,6 +381,7 @@ export class SubscriptionNode extends Resource {
         applied: [],
         operatorPolicy: operatorPolicyOf(this.#admitted(), this.#host),
         allowsDowngrade: this.#options.allowDowngrade === true,
+        offer: this.#offer,
         absentFor: absentFor(rollout, nowMs),
         eras
       },

@@ -58,8 +58,6 @@ export class BundledVersion {
       this.#hasWarned = true
       const text = `version "${version}" is not a known release, so "${label}" is taken to be newer`
       this.#log('updater.unknown-version', { text })
-      if (this.#options.log === undefined)
-        process.emitWarning(text, { code: 'UPSWELL_UNKNOWN_VERSION' })
     }
     return result
   }

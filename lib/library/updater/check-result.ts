@@ -3,7 +3,7 @@ import type { Condition } from '../../core/rollout/state/decision.ts'
 import { includesId } from '../../core/rollout/state/input.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
-import { lacksReporters, noReportersText } from '../subscribe/missing-reporters.ts'
+import { lacksReporters } from '../subscribe/missing-reporters.ts'
 import { newerReleases } from '../subscribe/notices.ts'
 import { toReleaseInfo } from '../subscribe/release-info.ts'
 import type { Reconciled } from '../subscribe/subscription-node.ts'
@@ -55,7 +55,7 @@ export function toCheckResult({ input, decision }: Reconciled): CheckResult {
   const reason = unfit
     ? `the release ${unfit.text}`
     : lacksReporters(input, decision)
-      ? noReportersText
+      ? 'the release has yet to be tested on another installation'
       : isFollower && isUnplaced
         ? 'installations without an invite wait until the members have completed the rollout'
         : (unmet ?? 'an earlier rollout has not ended')

@@ -15,6 +15,7 @@ import type { CheckResult, UpdateOptions } from './types.ts'
 const defaultTimeoutMs = 10 * SECOND
 /** Delay before background work is retried after an error. */
 const retryMs = MINUTE
+const prefetchRetryMs = 10 * MINUTE
 const pollMs = 100
 /** How soon a call notices that another instance has paused. */
 const pauseWatchMs = SECOND
@@ -44,14 +45,16 @@ export class Coordinator {
   #download: Promise<string | null> | null = null
   #connectAtMs = 0
   #downloadAtMs = 0
+  #prefetchAtMs = 0
+  #ignoresPause = false
 
   constructor(deps: SessionDeps) {
-    this.#deps = deps
+    this.#deps = { ...deps, ignoresPause: () => this.#ignoresPause }
     this.#clock = deps.io.clock
   }
 
   isPaused(state: Pick<UpdaterState, 'isPaused'>): boolean {
-    return this.#choice?.isPaused ?? state.isPaused === true
+    return !this.#ignoresPause && (this.#choice?.isPaused ?? state.isPaused === true)
   }
 
   /** After a pause, it returns once no instance is online. Throws if the choice cannot be stored. */
@@ -103,6 +106,17 @@ export class Coordinator {
     })
   }
 
+  /** One `update` for an app that cannot start, and so cannot end a pause. The pause then goes on. */
+  async updateDespitePause(options: UpdateOptions): Promise<void> {
+    this.#ignoresPause = true
+    try {
+      await this.update(options)
+    } finally {
+      this.#ignoresPause = false
+      if (await this.#readsPaused()) await this.#leave()
+    }
+  }
+
   /** One step of background work. A download continues after it returns. */
   async poll(state: UpdaterState): Promise<void> {
     if (this.isPaused(state)) return await this.#leave()
@@ -112,6 +126,7 @@ export class Coordinator {
         const session = await this.#connect()
         if (session === null) return
         const result = await this.#withDeadline(MINUTE, (signal) => session.poll(state, signal))
+        if (result.status === 'not-your-turn') this.#prefetch(session)
         if (result.status !== 'available' || (await this.#isInstalled(result.release))) return
         if (this.#download !== null || this.#clock.steadyMs() < this.#downloadAtMs) return
         const { release } = result
@@ -209,6 +224,24 @@ export class Coordinator {
     }
     this.#download = run()
     return await this.#download
+  }
+
+  /** Nobody waits for this download, so its errors are only logged. */
+  #prefetch(session: OnlineSession): void {
+    const release = session.upcoming
+    if (release === null || this.#download !== null) return
+    if (this.#clock.steadyMs() < this.#prefetchAtMs) return
+    const run = async (signal: AbortSignal): Promise<null> => {
+      try {
+        await session.prefetch(release, signal)
+      } catch (error) {
+        this.#prefetchAtMs = this.#clock.steadyMs() + prefetchRetryMs
+        if (!signal.aborted) this.#deps.store.log('updater.error', { text: errorMessage(error) })
+      }
+      this.#download = null
+      return null
+    }
+    this.#download = this.#withDeadline(Infinity, run)
   }
 
   async #isInstalled({ id }: ReleaseInfo): Promise<boolean> {

@@ -6,8 +6,8 @@ export async function installedFolders(
   { store, options: { bundled, running, version } }: SessionDeps,
   { id, label }: { readonly id: string; readonly label: string }
 ): Promise<readonly string[]> {
-  const { current, staged, previous } = await store.read()
-  const isInstalled = [current, staged, previous].some((one) => one?.id === id)
+  const { current, staged, previous, prefetched } = await store.read()
+  const isInstalled = prefetched === id || [current, staged, previous].some((one) => one?.id === id)
   const mayBeBundled = running === undefined ? (version ?? label) === label : running === id
   return [
     ...(isInstalled ? [store.path('versions', id)] : []),

@@ -43,6 +43,8 @@ export interface UpdaterIo {
   openSession(deps: SessionDeps): Promise<OnlineSession>
   /** Starts a process that looks for an update and outlives this one. Never throws. */
   updateDetached(options: UpdaterOptions): void
+  /** Ends this process, and starts the program again. */
+  readonly relaunch: () => Promise<void>
 }
 
 /** One period online. */
@@ -50,6 +52,9 @@ export interface OnlineSession {
   check(signal: AbortSignal): Promise<CheckResult>
   poll(state: UpdaterState, signal: AbortSignal): Promise<CheckResult>
   download(release: ReleaseInfo, signal: AbortSignal): Promise<void>
+  /** The release that may be downloaded ahead of its turn and is not yet, or null. */
+  readonly upcoming: ReleaseInfo | null
+  prefetch(release: ReleaseInfo, signal: AbortSignal): Promise<void>
   /** Tells the peers of a pause, so that no rollout waits for this installation. */
   announceHold(signal: AbortSignal): Promise<void>
   /** Whether the channel has any release, also one that cannot be installed here. */
@@ -62,4 +67,6 @@ export interface SessionDeps {
   readonly store: VersionStore
   readonly options: UpdaterOptions
   readonly emit: (event: UpdaterEvent) => void
+  /** Whether a stored pause is set aside, because the app cannot start without a fix. */
+  readonly ignoresPause?: () => boolean
 }

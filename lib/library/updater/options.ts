@@ -14,7 +14,8 @@ const optionTypes = {
   runValidation: 'boolean',
   ignoreActivate: 'boolean',
   paused: 'boolean',
-  validate: 'function'
+  validate: 'function',
+  relaunch: 'function'
 } as const
 
 const optionNames = [

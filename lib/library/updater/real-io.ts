@@ -29,6 +29,17 @@ export const optionsVariable = 'UPSWELL_UPDATER_OPTIONS'
 /** Bounds a file that nothing empties while the program is offline. */
 const appendedBytesMax = 1 << 20
 
+/** The app may change its working folder later. Null if that has been removed. */
+const startFolder = attemptCwd()
+
+function attemptCwd(): string | null {
+  try {
+    return process.cwd()
+  } catch {
+    return null
+  }
+}
+
 const idleClock = realClock()
 const clock: Clock = {
   ...idleClock,
@@ -77,7 +88,9 @@ export const realIo: UpdaterIo = {
     })
     return await Session.open(deps)
   },
-  updateDetached
+  updateDetached,
+  // Loaded here, because most runs start no process.
+  relaunch: async () => (await import('./relaunch.ts')).relaunch(startFolder)
 }
 
 const exitListeners = new Map<string, ExitListener>()
@@ -132,7 +145,7 @@ function mayBeClosed(fd: number): boolean {
 }
 
 function updateDetached(all: UpdaterOptions): void {
-  const { signal: _signal, log: _log, intervalMs: _intervalMs, ...options } = all
+  const { signal: _signal, log: _log, intervalMs: _intervalMs, relaunch: _, ...options } = all
   // Loaded here, because most runs start no process.
   const { spawn } = createRequire(import.meta.url)('node:child_process') as typeof childProcess
   const script = fileURLToPath(new URL('./detached-main.js', import.meta.url))

@@ -15,6 +15,8 @@ export class RunWatch {
   #isConfirmed = false
   /** No earlier version has been confirmed in this process. */
   #isStart = true
+  /** `apply` has switched versions, and the program has not asked for a file of the new one. */
+  #isUnloaded = false
   #beganAsSecondCopy = false
   /** The app's store has not opened, as when another process holds its lock. */
   #isStoreClosed = false
@@ -23,6 +25,7 @@ export class RunWatch {
   #isLate = false
   /** A signal has told the process to stop, within the last minute. */
   #isStopping = false
+  #isRestarting = false
   #stopTimer: () => void = noop
   #stopSignals: () => void = noop
 
@@ -52,6 +55,11 @@ export class RunWatch {
     return this.#hasCrashed
   }
 
+  /** How long the current version has run without a crash; 0 until it is confirmed. */
+  get stayedUpMs(): number {
+    return this.#isConfirmed && !this.#hasCrashed ? (this.#run?.record.ranMs ?? 0) : 0
+  }
+
   /** Begins a run of the current version, unless `commit` throws. Call with the store locked. */
   async begin(state: UpdaterState, commit: () => Promise<void>): Promise<void> {
     const { io, store } = this.#deps
@@ -65,11 +73,12 @@ export class RunWatch {
     }
     this.#stop()
     this.#run?.record.discard()
+    this.#isUnloaded = this.#run !== null
     this.#run = { record, state }
     this.#isStart &&= !this.#isConfirmed
     this.#isConfirmed = false
     this.#beganAsSecondCopy = this.isSecondCopy()
-    if (this.#beganAsSecondCopy) record.mark('second')
+    record.mark(this.#excused('killed'))
     this.#hasCrashed = false
     this.#isLate = false
     this.#isStopping = false
@@ -85,14 +94,33 @@ export class RunWatch {
     if (state.streak !== undefined) this.#schedule?.checkIfDue(state.current?.id ?? null, false)
   }
 
+  /** The program loads the current version, which is from now on to blame for a bad end. */
+  load(): void {
+    if (!this.#isUnloaded) return
+    this.#isUnloaded = false
+    this.#markRunning()
+  }
+
   confirm(): void {
-    if (this.#beganAsSecondCopy && !this.#isConfirmed && !this.#hasCrashed)
-      this.#run?.record.mark(this.#isLate ? 'late' : 'killed')
+    this.#isUnloaded = false
     this.#isConfirmed = true
+    this.#markRunning()
+  }
+
+  #markRunning(): void {
+    if (this.#hasCrashed || this.#isStopping || this.#isClosed) return
+    this.#run?.record.mark(this.#excused(this.#isLate ? 'late' : 'killed'))
+  }
+
+  /** The program is about to end in order to start again, which is a quit. */
+  restart(): void {
+    this.#isStopping = this.#isRestarting = true
+    this.#stop()
   }
 
   /** `second` instead of an end that another instance may have caused. */
   #excused(end: RunEnd): RunEnd {
+    if (this.#isUnloaded) return 'unread'
     if (end === 'ok' || end === 'unread') return end
     if (this.#beganAsSecondCopy && !this.#isConfirmed) return 'second'
     // A port's error may come just after `confirm`. Of two copies that start at once, either may lose.
@@ -138,13 +166,14 @@ export class RunWatch {
     // A program may close the updater long before it crashes, or as the first step of a clean quit.
     else if (end === 'crash' || (end === 'ok' && this.#isStopping && this.#schedule === null))
       this.#end(end)
-    else if (answer !== undefined) this.#run?.record.addExitCode(answer)
+    else if (answer !== undefined && !this.#isStopping) this.#run?.record.addExitCode(answer)
   }
 
   #end(cause: RunEnd, exitCode?: number): void {
     if (this.#run === null || this.#hasCrashed) return
     // Many programs answer a signal with an error code, or even with an exception.
-    const own = this.#isStopping && cause !== 'ok' ? 'interrupted' : cause
+    const isQuit = this.#isStopping && cause !== 'ok' && !this.#isRestarting
+    const own = isQuit ? 'interrupted' : this.#goodEnd(cause)
     this.#hasCrashed = own === 'crash'
     const end = this.#excused(own)
     const { record, state } = this.#run
@@ -156,6 +185,14 @@ export class RunWatch {
     const isFirstSuccess = after.state.current?.hasRun !== state.current?.hasRun
     const hasNews = isFirstSuccess || after.failure !== null || isFailing(after.state)
     this.#schedule.checkIfDue(state.current?.id ?? null, hasNews)
+  }
+
+  /** After `confirm`, only a brief run that has ended by itself is `ok`, which tells a tool from a daemon. */
+  #goodEnd(cause: RunEnd): RunEnd {
+    if (this.#isRestarting && !this.#isConfirmed) return 'unread'
+    const end = this.#isRestarting ? 'ok' : cause
+    if (end !== 'ok' || !this.#isConfirmed || this.#schedule !== null) return end
+    return this.#isLate ? 'late' : this.#isStopping ? 'interrupted' : 'ok'
   }
 
   async #checkWhileRunning(): Promise<void> {

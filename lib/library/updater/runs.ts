@@ -4,9 +4,11 @@
  * killed. Nothing is flushed, because a short-lived program pays for this at every start.
  */
 import { orNull } from '../../core/base/errors.ts'
-import { MINUTE } from '../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { FileLock } from '../../host/system/file-lock.ts'
+import { afterExit, effectiveEnd, type ExitFacts } from './exit-loop.ts'
 import type { UpdaterIo } from './io.ts'
+import { staysOnline } from './options.ts'
 import {
   afterFailure,
   afterRun,
@@ -15,7 +17,6 @@ import {
   runEnds,
   type FailureDraft,
   type RunEnd,
-  type RunFacts,
   type UpdaterState
 } from './state.ts'
 import type { UpdaterOptions } from './types.ts'
@@ -31,6 +32,7 @@ export class RunRecord {
   readonly #io: UpdaterIo
   readonly #base: string
   readonly #lock: FileLock | null
+  readonly #startedMs: number
   #path: string
 
   /** Call with the store locked. Throws if the folder is not writable. */
@@ -39,21 +41,31 @@ export class RunRecord {
       '-'
     )
     this.#io = io
+    this.#startedMs = io.clock.steadyMs()
     this.#base = store.path(folder, name)
     this.#path = this.#base
     this.#lock = store.tryLock(this.#base)
   }
 
+  get ranMs(): number {
+    return this.#io.clock.steadyMs() - this.#startedMs
+  }
+
   /** Says how the run has ended, or would have if it were killed now. A later call replaces it. */
   mark(end: RunEnd, exitCode?: number): void {
-    const path = [this.#base, end, ...(exitCode === undefined ? [] : [exitCode])].join('.')
+    const code = exitCode === undefined ? '' : this.#exitSuffix(exitCode)
+    const path = end === 'killed' ? this.#base : `${this.#base}.${end}${code}`
     if (path !== this.#path) this.#io.atExit.rename(this.#path, path)
     this.#path = path
   }
 
   /** For a process that exits with an error after its run has been marked. */
   addExitCode(exitCode: number): void {
-    this.#io.atExit.rename(this.#path, `${this.#path}.${exitCode}`)
+    this.#io.atExit.rename(this.#path, this.#path + this.#exitSuffix(exitCode))
+  }
+
+  #exitSuffix(exitCode: number): string {
+    return `.${exitCode}.${Math.round(this.ranMs / SECOND)}`
   }
 
   /** Ends a run that says nothing about its version. */
@@ -68,9 +80,9 @@ export class RunRecord {
 }
 
 function parseName(name: string) {
-  const [time, unique = '', version, suffix, code] = name.split(/[-.]/)
+  const [time, unique = '', version, suffix, code, seconds = 0] = name.split(/[-.]/)
   const exitCode = code === undefined ? undefined : Number(code) >>> 0
-  return { atMs: Number(time) || 0, unique, version, suffix, exitCode }
+  return { atMs: Number(time) || 0, unique, version, suffix, exitCode, ranMs: Number(seconds) * SECOND }
 }
 
 function hasEnded(store: VersionStore, name: string): boolean {
@@ -101,7 +113,7 @@ async function endedRuns(store: VersionStore): Promise<readonly string[]> {
 export async function settleRuns(
   io: UpdaterIo,
   store: VersionStore,
-  options: Pick<UpdaterOptions, 'bundled' | 'background'>
+  options: UpdaterOptions
 ): Promise<UpdaterState> {
   const before = await store.read()
   const names = await endedRuns(store)
@@ -114,17 +126,19 @@ export async function settleRuns(
   }
   const isDetached = options.background === 'detached'
   let state = before
-  const judge = (end: RunEnd, facts: Omit<RunFacts, 'isDetached'>): void => {
-    const result = afterRun(state, end, { ...facts, isDetached })
-    state = result.failure === null ? result.state : fail(result.state, result.failure)
+  const judge = (recorded: RunEnd, run: Pick<ExitFacts, 'atMs' | 'exitCode' | 'ranMs'>): void => {
+    const facts = { ...run, isDetached, hasBundled, staysOnline: staysOnline(options) }
+    const end = effectiveEnd(state, recorded, facts)
+    const { state: after, failure } = afterRun(state, end, facts)
+    state = failure === null ? afterExit(after, end, facts) : fail(after, failure)
   }
   let hasSecondCopy = false
   for (const name of isTrialUnderWay ? [] : names) {
-    const { atMs, version, suffix, exitCode } = parseName(name)
+    const { atMs, version, suffix, exitCode, ranMs } = parseName(name)
     if (suffix === 'discarded' || version !== (state.current?.id ?? bundledName)) continue
     // Some shutdowns send no signal.
     const vanished = isOnTrial(state) && atMs < io.bootedMs() ? 'interrupted' : 'killed'
-    judge(runEnds.find((known) => known === suffix) ?? vanished, { atMs, exitCode })
+    judge(runEnds.find((known) => known === suffix) ?? vanished, { atMs, exitCode, ranMs })
     hasSecondCopy ||= suffix === 'second'
   }
   // A power cut can also lose the record of the run.

@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { equal, toHex } from '../../core/base/bytes.ts'
 import type { Clock } from '../../core/base/ports.ts'
@@ -9,11 +8,9 @@ import * as json from '../../core/records/json-format.ts'
 import { includesId, type DecideInput, type SelfFacts } from '../../core/rollout/state/input.ts'
 import { rolloutMemoryFormat } from '../../core/rollout/state/memory-format.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
-import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
-import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
-import { admittedReleases } from '../../core/trust/state/release-order.ts'
-import { errorMessage, isOtaError, OtaError, attempt } from '../../core/base/errors.ts'
-import type { Artifact } from '../../core/records/authority/release.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
+import { isOtaError } from '../../core/base/errors.ts'
 import {
   createIo,
   platformOf,
@@ -21,10 +18,9 @@ import {
   type SubscriptionIo
 } from '../subscribe/components.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
-import { failureMessage } from '../subscribe/failure-notes.ts'
-import { findObstacle, isWithdrawn } from '../subscribe/lost-turn.ts'
+import { findObstacle, isWithdrawn, nextOffer } from '../subscribe/lost-turn.ts'
 import { isVersion } from '../subscribe/option-names.ts'
-import type { Installed } from '../subscribe/notices.ts'
+import { returnsTo, type Installed } from '../subscribe/notices.ts'
 import { findPassedOver } from '../subscribe/passed-over.ts'
 import { restoreReceipts } from '../subscribe/report-receipts.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
@@ -45,12 +41,11 @@ import {
   lastConfirmed,
   noticeSubject,
   stateFormat,
-  type UpdaterState,
-  type Failure
+  type UpdaterState
 } from './state.ts'
 import type { CheckOptions, CheckResult } from './types.ts'
 import type { OnlineSession, SessionDeps } from './io.ts'
-import { coresOf } from '../../core/records/authority/platforms.ts'
+import { downloadVersion, prefetchVersion } from './download.ts'
 import { peerAgreement } from '../../net/replica/network.ts'
 
 /** A turn can take several decisions, each of which needs a sync after the one before. */
@@ -82,6 +77,10 @@ export class Session extends Resource implements OnlineSession {
   #state: UpdaterState | null = null
   /** While an update is required, no release is skipped. */
   #isRequired = false
+  #offer: SelfFacts['offer']
+  /** It has claimed a place for a hotfix, and has yet to hear of rival claims. */
+  #isClaiming = false
+  upcoming: ReleaseInfo | null = null
 
   static async open(deps: SessionDeps, io = createIo(deps.options)): Promise<Session> {
     const { disk, log } = deps.store
@@ -145,7 +144,8 @@ export class Session extends Resource implements OnlineSession {
       result = await this.#decide()
       // The next sync also shows that a new status has arrived.
       const hasNewStatus = await components.gossip.status.flush()
-      if (progress() === before && !hasNewStatus) break
+      if (this.#isClaiming) await sleep(this.#clock, SECOND, signal)
+      else if (progress() === before && !hasNewStatus) break
     }
     const refusal = result === offline ? components.gossip.whyNoPeers() : null
     return await this.#share(
@@ -189,13 +189,15 @@ export class Session extends Resource implements OnlineSession {
     if (result.status !== 'available' || result.release.id !== id) return
     const lock = await store.locked(() => store.hold(id))
     try {
-      const source = { node: this.#node, platform: this.#platform }
-      const failure = await downloadVersion(this.#deps, source, release, signal)
-      await this.#decide((state) => {
+      const download = { node: this.#node, platform: this.#platform, release, signal }
+      const failure = await downloadVersion(this.#deps, download)
+      await this.#decide((before) => {
+        const state = { ...before, prefetched: undefined }
         if (failure !== null) return afterFailure(state, failure, options.bundled !== undefined)
         if (state.current?.id === id) return state
         const staged = { id, label, channel, confirmedMs: null, notes: notes || undefined }
-        return { ...state, staged: { ...staged, passedOver: result.passedOver } }
+        const hasSameFiles = this.#hasSameFiles(state, id) || undefined
+        return { ...state, staged: { ...staged, hasSameFiles, passedOver: result.passedOver } }
       })
     } catch (error) {
       // The next decision leaves the release out, and says why.
@@ -205,6 +207,43 @@ export class Session extends Resource implements OnlineSession {
       lock.close()
     }
     await store.cleanUp()
+  }
+
+  #hasSameFiles({ current }: UpdaterState, release: string): boolean {
+    const { trustState } = this.#node.components.authority
+    const known = findHeldRelease(trustState, fromZ32(release))
+    const id = current?.id ?? this.#bundled.release(this.#node.releases())
+    const label = current?.label ?? this.#deps.options.version
+    return known !== null && id !== null && returnsTo(trustState, known, { id: fromZ32(id), label })
+  }
+
+  async prefetch(release: ReleaseInfo, signal: AbortSignal): Promise<void> {
+    const { store } = this.#deps
+    const lock = await store.locked(() => store.hold(release.id))
+    try {
+      const download = { node: this.#node, platform: this.#platform, release, signal }
+      await prefetchVersion(this.#deps, download)
+      await this.#decide((state) => ({ ...state, prefetched: release.id }))
+    } finally {
+      lock.close()
+    }
+    await store.cleanUp()
+  }
+
+  /** Notes what the latest decision leaves to do before the release's turn. */
+  #notePending(state: UpdaterState, result: CheckResult, { input, decision }: Reconciled): void {
+    const release = result.status === 'not-your-turn' ? result.release : null
+    const id = release && fromZ32(release.id)
+    const rules = id && input.pool.rollout(toHex(id))?.rules
+    const isMet = (wanted: string): boolean =>
+      decision.conditions.some((condition) => condition.id === wanted && condition.ok === true)
+    const isOpen = rules?.isIntermittent === true && isMet('gate')
+    this.#isClaiming =
+      isOpen && rules.isHotfix && input.self.shortLived === true && isMet('place') && !isMet('jitter')
+    // The node takes a release for downloaded as soon as the rollout allows that.
+    const isWanted = isOpen && id !== null && input.node.staged !== null && equal(input.node.staged, id)
+    const isHere = [state.prefetched, state.suspect?.version.id].includes(release?.id)
+    this.upcoming = isWanted && !isHere ? release : null
   }
 
   /** Applies `transition` and the decision that follows from it in one write. */
@@ -220,6 +259,11 @@ export class Session extends Resource implements OnlineSession {
       if (result.release !== null && result.release.id === state.current?.id) {
         result = { status: 'up-to-date', release: null, reason: 'the release awaits confirmation' }
       }
+      if (result.release !== null && result.release.id === state.suspect?.version.id) {
+        const reason = 'the release has kept exiting, and the previous version is being observed'
+        result = { status: 'not-your-turn', release: result.release, reason }
+      }
+      this.#notePending(state, result, reconciled)
       const installed = installedOf(state, reconciled, this.#deps.options)
       if (result.release !== null) {
         const passedOver = findPassedOver(reconciled, installed.id, fromZ32(result.release.id))
@@ -318,12 +362,14 @@ export class Session extends Resource implements OnlineSession {
   /** Unstages and rolls back what the fleet has stopped, or the user has skipped. */
   #follow(before: UpdaterState, reconciled: Reconciled): UpdaterState {
     const { current, staged } = before
+    const isUnwanted = (id: string | undefined): boolean =>
+      id !== undefined &&
+      (includesId(fromZ32(id), reconciled.input.self.skipped) || isWithdrawn(reconciled, id))
     const mustUnstage =
-      staged !== null &&
-      (includesId(fromZ32(staged.id), reconciled.input.self.skipped) ||
-        isWithdrawn(reconciled, staged.id) ||
-        findObstacle(reconciled, staged.id) !== null)
-    const unstaged = mustUnstage ? { ...before, staged: null } : before
+      staged !== null && (isUnwanted(staged.id) || findObstacle(reconciled, staged.id) !== null)
+    let unstaged = mustUnstage ? { ...before, staged: null } : before
+    if (isUnwanted(before.prefetched)) unstaged = { ...unstaged, prefetched: undefined }
+    if (isUnwanted(before.suspect?.version.id)) unstaged = { ...unstaged, suspect: undefined }
     const isUsable = (id: string): boolean =>
       !isWithdrawn(reconciled, id) && !before.failures.some(({ release }) => release === id)
     const state = this.#bundled.preferIfNewer(unstaged, this.#node.releases(), isUsable)
@@ -352,10 +398,14 @@ export class Session extends Resource implements OnlineSession {
     const { memory, pool } = this.#node.components
     memory.set({ receipts: restoreReceipts(pool, input.memory, memory.value.receipts ?? {}) })
     const state = this.#state
+    const isPaused = state?.isPaused === true && this.#deps.ignoresPause?.() !== true
+    const staged = state?.staged ? fromZ32(state.staged.id) : null
+    this.#offer = nextOffer(this.#offer, staged, input.nowMs)
     const self: SelfFacts = {
       ...input.self,
+      offer: this.#offer,
       // A release that has been downloaded still starts, and keeps its place in the rollout.
-      hold: state?.isPaused === true && state.staged === null && !isOnTrial(state),
+      hold: isPaused && state.staged === null && !isOnTrial(state),
       skipped: this.#isRequired ? [] : (state?.skipped ?? []).map((id) => fromZ32(id)),
       canRestore: this.#canRestore(),
       isInstallation: true,
@@ -390,52 +440,6 @@ function installedOf(
 function installerOf({ installer, version }: CheckOptions): Pick<CheckOptions, 'installer'> {
   const stated = installer ?? version?.replace(/^v/i, '')
   return isVersion(stated) ? { installer: stated } : {}
-}
-
-/** Returns a failure if the app or the release's own command rejects it. Throws as `fetch`. */
-async function downloadVersion(
-  { store, options, emit }: SessionDeps,
-  { node, platform }: { readonly node: SubscriptionNode; readonly platform: string },
-  { id, label, channel }: ReleaseInfo,
-  signal: AbortSignal
-): Promise<Failure | null> {
-  const artifacts = new Map<string, Artifact>()
-  for (const known of admittedReleases(node.components.authority.trustState, channel)) {
-    const { artifact } = selectArtifact(known.body.artifacts, platform)
-    if (artifact !== null) artifacts.set(toZ32(known.id), artifact)
-  }
-  const { current, staged, previous } = await store.locked(() => store.read())
-  const local = [current, staged, previous].flatMap((version) => version?.id ?? [])
-  const bases = local.flatMap((name) => {
-    const treeDigest = artifacts.get(name)?.treeDigest
-    return treeDigest === undefined ? [] : [{ folder: store.path('versions', name), treeDigest }]
-  })
-  const reuse = current === null && options.bundled !== undefined ? [options.bundled] : []
-  const others = [...artifacts].flatMap(([name, artifact]) => (name === id ? [] : [artifact]))
-  const path = store.path('versions', id)
-  const reject = (cause: OtaError): Failure => {
-    emit({ tag: 'error', error: cause })
-    return { id: randomUUID(), release: id, cause: 'health', message: failureMessage(cause) }
-  }
-  const request = { signal, bases, reuse, others, overwrite: true }
-  const error = await attempt(() => node.fetch(id, path, request), 'HEALTH_FAILED')
-  if (isOtaError(error)) return reject(error)
-
-  const kept = [id, current?.id, staged?.id]
-    .flatMap((name) => artifacts.get(name ?? '') ?? [])
-    .flatMap(coresOf)
-  const keptKeys = new Set(kept.map(({ key }) => toHex(key)))
-  for (const core of others.flatMap(coresOf)) {
-    if (!keptKeys.has(toHex(core.key))) await node.components.store.drop(core)
-  }
-
-  try {
-    if ((await options.validate?.({ id, label, path })) !== false) return null
-    throw new Error('validate returned false')
-  } catch (cause) {
-    const text = `release "${label}" failed validation: ${errorMessage(cause)}`
-    return reject(new OtaError('HEALTH_FAILED', text, { cause }))
-  }
 }
 
 /** Polls `condition`. Returns false on abort or after `limitMs`. */

@@ -30,6 +30,10 @@ export interface StoredVersion {
   readonly isReturnBarred?: boolean | undefined
   /** It is staged again, because it has ended badly beside another instance. */
   readonly awaitsSoleStart?: boolean | undefined
+  /** It is a rollback to the files of the current version, so no restart is needed. */
+  readonly hasSameFiles?: boolean | undefined
+  /** Until then, its error exits are put down to an outage, which the previous version has shown too. */
+  readonly excusedUntilMs?: number | undefined
 }
 
 export interface FailureDraft {
@@ -49,9 +53,10 @@ export interface Failure extends FailureDraft {
  * - `unconfirmed`: `close` without `confirm`.
  * - `crash`: an uncaught exception.
  * - `interrupted`: a signal to stop, such as Ctrl-C, or a shutdown.
- * - `unread`: the reader of a detached program's output has left.
+ * - `unread`: the reader of a detached program's output has left, or an applied version was never loaded.
  * - `second`: a bad start beside another instance, which may hold the app's store or port.
- * - `killed` and `late`: the process vanished, during its first minute or after it.
+ * - `killed`: the process vanished during its first minute.
+ * - `late`: it vanished later, or a confirmed run ended well after that minute.
  */
 export const runEnds = [
   'ok',
@@ -74,6 +79,12 @@ export interface UpdaterState {
   readonly previous: StoredVersion | null
   /** Downloaded and validated, for the next start. */
   readonly staged: StoredVersion | null
+  /** The id of a release that has been downloaded ahead of its turn. None of its code has run. */
+  readonly prefetched?: string | undefined
+  /** It kept exiting with an error, and fails if `current` now stays up for `provenMs`. */
+  readonly suspect?: { readonly version: StoredVersion; readonly provenMs: number } | undefined
+  /** The last runs that ended well by themselves within a minute. Absent until a run has told. */
+  readonly briefRuns?: number | undefined
   /** Starts of a trial whose end has not been judged yet. */
   readonly starts: number
   /** The last runs of `current` that ended badly, and the crashes among them. Absent for none. */
@@ -96,12 +107,11 @@ export interface UpdaterState {
 /** The most failures, exit codes and skipped releases that are kept. */
 const entriesMax = 16
 /** This many crashes in a row fail a version, and as many bad ends make it look for a fix. */
-const streakMax = 3
+export const streakMax = 3
 /** As `npm version prerelease` writes it. On the channel `stable`, such a label is a revision. */
 const numberedPreRelease = /^[\d.]+-\d+$/
 
-const version = json.nullable(
-  json.object<StoredVersion>({
+const versionFormat = json.object<StoredVersion>({
     id: ['id', json.id],
     label: ['label', json.string],
     confirmedMs: ['confirmedMs', json.nullable(json.number)],
@@ -112,9 +122,12 @@ const version = json.nullable(
     isRetry: ['isRetry', json.optional(json.boolean)],
     interruptions: ['interruptions', json.optional(json.count)],
     isReturnBarred: ['isReturnBarred', json.optional(json.boolean)],
-    awaitsSoleStart: ['awaitsSoleStart', json.optional(json.boolean)]
-  })
-)
+    awaitsSoleStart: ['awaitsSoleStart', json.optional(json.boolean)],
+    hasSameFiles: ['hasSameFiles', json.optional(json.boolean)],
+    excusedUntilMs: ['excusedUntilMs', json.optional(json.number)]
+})
+const version = json.nullable(versionFormat)
+const suspectFormat = json.struct({ version: versionFormat, provenMs: json.number })
 const streakFormat = json.struct({
   bad: json.count,
   crashes: json.count,
@@ -138,6 +151,9 @@ export const stateFormat = json.object<UpdaterState>(
     current: ['current', version],
     previous: ['previous', version],
     staged: ['staged', version],
+    prefetched: ['prefetched', json.optional(json.id)],
+    suspect: ['suspect', json.optional(suspectFormat)],
+    briefRuns: ['briefRuns', json.optional(json.count)],
     starts: ['starts', json.count],
     streak: ['streak', json.optional(streakFormat)],
     notices: ['notices', json.optional(json.struct({ subject: json.string, ...noticeFields }))],
@@ -182,9 +198,9 @@ export function offeredUpdate(
 export function afterStart(state: UpdaterState, staged = state.staged): UpdaterState {
   if (staged === null) return isOnTrial(state) ? { ...state, starts: state.starts + 1 } : state
   const previous = lastConfirmed(state)
-  const started = { starts: 1, streak: undefined, rollback: null }
+  const started = { starts: 1, streak: undefined, rollback: null, suspect: undefined }
   const isRetry = state.failures.some(({ release }) => release === staged.id) || undefined
-  const current = { ...staged, isRetry, awaitsSoleStart: undefined }
+  const current = { ...staged, isRetry, awaitsSoleStart: undefined, hasSameFiles: undefined }
   return { ...state, ...started, current, previous, staged: null }
 }
 
@@ -247,7 +263,7 @@ function judgeEnd(before: UpdaterState, end: RunEnd, { isDetached, atMs }: RunFa
     return isTrial ? afterInterruption(vanished, isDetached) : { state: vanished, failure: null }
   }
   // A detached program often exits before it gets to `confirm`.
-  const isExcused = isDetached ? end !== 'crash' && end !== 'unconfirmed' : end === 'ok'
+  const isExcused = isDetached ? end !== 'crash' && end !== 'unconfirmed' : end === 'ok' || end === 'unread'
   if (isTrial && !isExcused) return { state, failure }
   if (end === 'ok' || end === 'unread' || isQuit) {
     const hasWorked = !isTrial || (isDetached && end === 'ok')
@@ -297,7 +313,7 @@ export function afterInstaller(
   { version: bundled, channel }: Pick<SubscribeOptions, 'channel'> & { readonly version?: string }
 ): UpdaterState {
   if (bundled === undefined || bundled === state.bundled) return state
-  return withoutOlder({ ...state, bundled }, ({ label, channel: source }) =>
+  return withoutOlder({ ...state, bundled, suspect: undefined }, ({ label, channel: source }) =>
     // A revision that is dropped by mistake is downloaded again, but a pre-release would stay.
     source === undefined && numberedPreRelease.test(label)
       ? isLowerVersion(label, bundled)
@@ -344,10 +360,14 @@ export function afterConfirm(state: UpdaterState, id: string | null, nowMs: numb
   return { ...state, current: confirmed, starts: 0 }
 }
 
+export function hasWayBack({ current, previous }: UpdaterState, hasBundled: boolean): boolean {
+  return current !== null && (previous !== null || hasBundled)
+}
+
 /** Returns to the previous or bundled version. Has no effect if there is neither. */
 export function afterRollback(state: UpdaterState, hasBundled: boolean, atMs = 0): UpdaterState {
   const { current, previous } = state
-  if (current === null || (previous === null && !hasBundled)) return state
+  if (current === null || !hasWayBack(state, hasBundled)) return state
   const rollback = { from: current.id, atMs }
   return { ...state, current: previous, previous: null, starts: 0, streak: undefined, rollback }
 }
@@ -362,7 +382,8 @@ export function afterFailure(
   hasBundled: boolean
 ): UpdaterState {
   const { current } = state
-  const failed = { ...state, failures: [...state.failures, failure].slice(-entriesMax) }
+  const suspect = state.suspect?.version.id === failure.release ? undefined : state.suspect
+  const failed = { ...state, suspect, failures: [...state.failures, failure].slice(-entriesMax) }
   if (current?.id !== failure.release) return failed
   const isBarred = current.isReturnBarred === true
   const { ground } = findGround({ to: 'previous', isBarred, isAppDown: !isRegression })
@@ -381,7 +402,9 @@ export function afterFailure(
 export function withoutMissing(state: UpdaterState, folders: readonly string[]): UpdaterState {
   const keep = (entry: StoredVersion | null): StoredVersion | null =>
     entry !== null && folders.includes(entry.id) ? entry : null
-  const kept = { ...state, previous: keep(state.previous), staged: keep(state.staged) }
+  const lacksSuspect = state.suspect !== undefined && keep(state.suspect.version) === null
+  const rest = lacksSuspect ? { ...state, suspect: undefined } : state
+  const kept = { ...rest, previous: keep(state.previous), staged: keep(state.staged) }
   return keep(state.current) === null ? afterRollback(kept, true) : kept
 }
 

@@ -1,4 +1,6 @@
 /** Public types of `upswell/updater`. */
+// oxlint-disable-next-line typescript/triple-slash-reference -- a user's project may lack this library
+/// <reference lib="esnext.disposable" preserve="true" />
 import type {
   FailureCause,
   Notices,
@@ -55,6 +57,8 @@ export interface UpdaterOptions extends CheckOptions {
   readonly paused?: boolean
   /** Checks a download before it is staged. Throw or return false to fail the release. */
   readonly validate?: (version: Version) => unknown
+  /** Ends the program and starts it again, in place of what `restart` does by default. */
+  readonly relaunch?: () => unknown
 }
 
 export interface UpdateOptions {
@@ -81,7 +85,7 @@ export interface NoticeEvent extends Notices {
   readonly tag: 'notice'
 }
 
-export interface Updater {
+export interface Updater extends AsyncDisposable {
   /** The version this process should run. Only `apply` changes it. */
   readonly current: Version
   /** The version that a restart or `apply` would switch to, or null. */
@@ -100,6 +104,8 @@ export interface Updater {
    * it rejects if the folder cannot be written.
    */
   apply(): Promise<boolean>
+  /** Closes the updater, ends the program and starts it again, which then runs `next` if there is one. */
+  restart(): Promise<void>
   /** Records a reading of `errors` or of a plan's metric. Throws `USAGE` for an invalid name. */
   metric(name: string, value: number): void
   /** Asks peers for an update, without downloading it. */

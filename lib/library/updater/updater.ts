@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { assert } from '../../core/base/assert.ts'
-import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
+import { errorMessage, OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { isOlderRelease } from '../../core/base/version-order.ts'
@@ -12,6 +12,7 @@ import { EventStream } from '../subscribe/event-stream.ts'
 import { failureMessage } from '../subscribe/failure-notes.ts'
 import type { FailureCause, Notices } from '../subscribe/subscribe-types.ts'
 import { Coordinator, toError } from './coordinator.ts'
+import { failureAfter, isMeantToStayUp } from './exit-loop.ts'
 import type { UpdaterIo } from './io.ts'
 import { MetricRecorder } from './metric-recorder.ts'
 import { checkUpdateOptions, staysOnline } from './options.ts'
@@ -25,11 +26,13 @@ import {
   afterSecondCopy,
   afterSkip,
   afterStart,
+  hasWayBack,
   isFailing,
   lastConfirmed,
   needsRepair,
   noticeSubject,
   offeredUpdate,
+  type Failure,
   type StoredVersion,
   type UpdaterState
 } from './state.ts'
@@ -43,11 +46,12 @@ import type {
   Version
 } from './types.ts'
 import { uniqueName } from './unique-name.ts'
-import type { VersionStore } from './version-store.ts'
+import { isFolderProblem, type VersionStore } from './version-store.ts'
 
 type Event = UpdaterEvent | NoticeEvent
 
 const pollMs = SECOND
+const exitLoopText = 'it kept exiting with an error, and the previous version has stayed up'
 /** Longer than the minute that a join string without a checkpoint needs. */
 const firstInstallMs = 1.5 * MINUTE
 
@@ -82,6 +86,7 @@ export class AppUpdater implements Updater {
   #startError: Error | null = null
   #background: Promise<void> | null = null
   #closing: Promise<void> | null = null
+  #restarting: Promise<void> | null = null
 
   constructor(io: UpdaterIo, store: VersionStore, options: UpdaterOptions) {
     this.#io = io
@@ -120,14 +125,24 @@ export class AppUpdater implements Updater {
       if (isEmpty) return 'empty'
       // A detached process does that without making the user wait.
       const isStuck = isFailing(state) && this.#options.background !== 'detached'
-      if (needsRepair(state) || (isStuck && state.staged === null)) return 'broken'
+      if (needsRepair(state) || (isStuck && state.staged === null))
+        return this.#isStranded(state) ? 'stranded' : 'broken'
       await this.#select(state)
       return null
     })
     if (obstacle === null) return
     if (obstacle === 'empty') await this.#installFirst()
-    else await this.#coordinator.update({ downloadMs: MINUTE }).catch(this.#report)
+    else {
+      const method = obstacle === 'stranded' ? 'updateDespitePause' : 'update'
+      await this.#coordinator[method]({ downloadMs: MINUTE }).catch(this.#report)
+    }
     await this.apply()
+  }
+
+  /** Whether only an update can make the app run again. A tool's error codes are its answers. */
+  #isStranded(state: UpdaterState): boolean {
+    const isDown = needsRepair(state) || isMeantToStayUp(state, staysOnline(this.#options))
+    return isDown && !hasWayBack(state, this.#options.bundled !== undefined)
   }
 
   /** The files of the newer bundled version are gone, so only an update can bring it back. */
@@ -193,6 +208,7 @@ export class AppUpdater implements Updater {
   }
 
   url(file: string): string {
+    this.#run.load()
     return pathToFileURL(join(this.current.path, file)).href
   }
 
@@ -217,10 +233,12 @@ export class AppUpdater implements Updater {
       throw new OtaError('USAGE', `the cause must be crash, health or migration, found "${cause}"`)
     }
     const { id } = this.current
+    this.#run.load()
     const isSecondCopy = this.#run.isSecondCopy()
     const state = await this.#store.change((stored) => {
-      if (stored.current?.id !== id) return stored
-      if (!isSecondCopy) return this.#failCurrent(stored, cause, failureMessage(message))
+      if (id === null || stored.current?.id !== id) return stored
+      const failure = { release: id, cause, message: failureMessage(message) }
+      if (!isSecondCopy) return this.#fail(stored, failure)
       const isInUse = otherInstances(this.#io, this.#store).includes(id)
       return isInUse ? stored : afterSecondCopy(stored, this.#options.bundled !== undefined)
     })
@@ -238,6 +256,18 @@ export class AppUpdater implements Updater {
       if (isFolderProblem(error)) this.#switchErrors.add(error)
       throw error
     }
+  }
+
+  async restart(): Promise<void> {
+    this.#restarting ??= this.#restart()
+    await this.#restarting
+  }
+
+  async #restart(): Promise<void> {
+    this.#requireOpen()
+    this.#run.restart()
+    await this.close()
+    await (this.#options.relaunch ?? this.#io.relaunch)()
   }
 
   async pause(): Promise<void> {
@@ -319,6 +349,10 @@ export class AppUpdater implements Updater {
   async close(): Promise<void> {
     this.#closing ??= this.#close()
     await this.#closing
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
   }
 
   async #close(): Promise<void> {
@@ -411,11 +445,9 @@ export class AppUpdater implements Updater {
     return true
   }
 
-  #failCurrent(state: UpdaterState, cause: FailureCause, message?: string): UpdaterState {
-    if (state.current === null) return state
-    const failure = { id: uniqueName(), release: state.current.id, cause, message }
-    this.#store.log('updater.failed', { release: failure.release, cause })
-    return afterFailure(state, failure, this.#options.bundled !== undefined)
+  #fail(state: UpdaterState, draft: Omit<Failure, 'id'>): UpdaterState {
+    this.#store.log('updater.failed', { release: draft.release, cause: draft.cause })
+    return afterFailure(state, { id: uniqueName(), ...draft }, this.#options.bundled !== undefined)
   }
 
   async #runInBackground(): Promise<void> {
@@ -436,10 +468,17 @@ export class AppUpdater implements Updater {
 
   async #refresh(): Promise<UpdaterState> {
     return await this.#store.locked(async () => {
-      const state = await this.#store.read()
+      const stored = await this.#store.read()
+      const state = this.#withSuspectJudged(stored)
+      await this.#store.write(stored, state)
       this.#observe(state)
       return state
     })
+  }
+
+  #withSuspectJudged(state: UpdaterState): UpdaterState {
+    const failure = this.#isCurrent(state.current) && failureAfter(state, this.#run.stayedUpMs)
+    return failure ? this.#fail(state, { ...failure, message: exitLoopText }) : state
   }
 
   #isRollbackDue(atMs: number): boolean {
@@ -460,7 +499,8 @@ export class AppUpdater implements Updater {
     }
     this.#isPaused = state.isPaused === true
     const target = offeredUpdate(state, this.#run.isSecondCopy) ?? state.current
-    const version = this.#isCurrent(target) ? null : this.#toVersion(target)
+    const isRunning = this.#isCurrent(target?.hasSameFiles === true ? state.current : target)
+    const version = isRunning ? null : this.#toVersion(target)
     this.#next = version
     this.#updateNotices(state)
     if (version === null) this.#announced = null
@@ -542,10 +582,4 @@ interface VersionLocks {
 function release({ use, trial }: VersionLocks): void {
   trial?.close()
   use?.close()
-}
-
-/** Whether the folder is full, read-only, damaged or in use, which must not stop the app. */
-function isFolderProblem(error: unknown): error is OtaError {
-  if (!isOtaError(error)) return false
-  return ['NO_SPACE', 'NO_PERMISSION', 'LOCKED'].includes(error.code) || 'errno' in error.facts
 }

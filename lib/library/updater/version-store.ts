@@ -1,6 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { fromText, toText } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
 import { SECOND } from '../../core/base/units.ts'
@@ -149,11 +149,12 @@ export class VersionStore {
 
   /** Only renames, so that the lock is held briefly and no version is ever half removed. */
   async #discardUnused(): Promise<void> {
-    const { current, previous, staged } = await this.read()
+    const { current, previous, staged, suspect, prefetched } = await this.read()
     const link = this.path('current')
     const linked =
       (await this.disk.stat(link))?.type === 'link' ? await this.disk.readLink(link) : ''
-    const kept = [current?.id, previous?.id, staged?.id, basename(linked)]
+    const ids = [current, previous, staged, suspect?.version].map((version) => version?.id)
+    const kept = [...ids, prefetched, basename(linked)]
     for (const folder of ['versions', 'locks']) {
       // In reverse, because testing for use creates the version's lock file.
       for (const name of (await this.disk.list(this.path(folder))).toReversed()) {
@@ -189,4 +190,10 @@ export class VersionStore {
     const message = `another instance has held "${path}" for 30 seconds`
     return await waitForLock(path, lockTimeoutMs, { shared, message })
   }
+}
+
+/** Whether the folder is full, read-only, damaged or in use, which must not stop the app. */
+export function isFolderProblem(error: unknown): error is OtaError {
+  if (!isOtaError(error)) return false
+  return ['NO_SPACE', 'NO_PERMISSION', 'LOCKED'].includes(error.code) || 'errno' in error.facts
 }

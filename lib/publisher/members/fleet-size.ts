@@ -30,7 +30,7 @@ export interface ChannelCount extends SilentMembers {
   readonly nodes: number
   /** The keys of those that are known by name, in z-base-32. */
   readonly keys: readonly string[]
-  /** Set if they are programs that come and go. `nodes` then includes those seen lately. */
+  /** Set if they are programs that update themselves. `nodes` then includes those seen lately. */
   readonly isIntermittent?: boolean
 }
 

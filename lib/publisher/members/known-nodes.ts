@@ -7,7 +7,7 @@ import * as json from '../../core/records/json-format.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import { revokedSlotsOf, type Revocations } from '../../core/trust/revocations.ts'
-import { awayAfterMs, extendWatched, watchedFormat, type WatchedTime } from './watched-time.ts'
+import { extendWatched, watchedFormat, type WatchedTime } from './watched-time.ts'
 
 const maxNodes = 8_192
 /** Members that have not been seen for `departedAfterMs`, besides one for each invite in use. */
@@ -41,10 +41,8 @@ const nodeFormat = json.struct({
   hasInvite: json.optional(json.boolean),
   /** Whether its last status said that no other member is among its peers. */
   isAlone: json.optional(json.boolean),
-  /** Set for a program that uses the library. `awayMs`: when it was last found to be offline. */
-  program: json.optional(
-    json.struct({ firstSeenMs: json.number, awayMs: json.optional(json.number) })
-  ),
+  /** Set for a program that uses the library. */
+  program: json.optional(json.struct({ firstSeenMs: json.number })),
   /** The date of its earliest membership. */
   joinedMs: json.optional(json.number),
   seenMs: json.number
@@ -124,7 +122,7 @@ export function mergeNodes(
       channel,
       seenMs,
       ...(group && { group }),
-      ...(status.report.kind === 'library' && { program: sightProgram(entry, status, nowMs) }),
+      ...(status.report.kind === 'library' && { program: entry.program ?? { firstSeenMs: seenMs } }),
       ...((isAlone === true || entry.isAlone === true) && { isAlone }),
       ...(hasInvite !== undefined && { hasInvite })
     })
@@ -170,15 +168,6 @@ export function withoutDeparted(
 /** When the node was last seen, or else when it joined. */
 export function lastSignMs({ seenMs, joinedMs = 0 }: KnownNode): number {
   return Math.max(seenMs, joinedMs)
-}
-
-function sightProgram(
-  { program }: KnownNode,
-  { ageMs }: Pick<KnownStatus, 'ageMs'>,
-  nowMs: number
-): NonNullable<KnownNode['program']> {
-  const known = program ?? { firstSeenMs: nowMs - ageMs }
-  return ageMs > awayAfterMs ? { ...known, awayMs: nowMs } : known
 }
 
 export function isSameSlot(a: KnownSlot, b: KnownSlot): boolean {

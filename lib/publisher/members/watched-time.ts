@@ -4,7 +4,7 @@ import * as json from '../../core/records/json-format.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 
 /** A node that is online renews its status every ten minutes. */
-export const awayAfterMs = 15 * MINUTE
+const awayAfterMs = 15 * MINUTE
 /** Peers forget an older status, and all of them when they restart. */
 const peerMemoryMs = 7 * DAY
 

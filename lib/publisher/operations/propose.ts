@@ -131,7 +131,7 @@ export async function draftRelease(
   const rules = planRules(policy)
   if (size.isIntermittent === true && !rules.isIntermittent && !rules.isFast)
     operation.out.warn(
-      'the nodes are rarely online, so this plan will take far longer than it says; use --plan intermittent'
+      'the nodes are programs that their users restart, so this plan will take far longer than it says; use --plan intermittent'
     )
   if (!request.counted) warnOfUnreportedRollout(operation, release)
   if (ageMs >= MINUTE && policy.plan.nodes === nodes)

@@ -152,6 +152,8 @@ function whyPlanStays(
   if (target === 'all' && canaries.some(isRetrying)) return null
   // The first node of a hotfix can hold the others back.
   if (facts.widenTo === 0 && canaries.some(({ result }) => result.kind === 'doubt')) return null
+  // A failure blocks the hotfix of an app until a widen accepts it.
+  if (rules.isIntermittent && intermittentProgress(fleet, facts).phase === 'hold') return null
   // Its followers wait for a first pass.
   const awaitsPass = rules.isHotfix && facts.widenTo === 0 && !canaries.some(hasPassed)
   if (rules.isImmediate && !(awaitsPass && target === 'all'))

@@ -106,9 +106,7 @@ async function countPrograms(
     await sleep(clock, SECOND / 2, signal)
     list = poller.read()
   }
-  const answered = list.nodes.filter(({ ageMs }) => ageMs <= poller.connectedForMs)
   const polled = { statuses: peer.gossip?.names.list() ?? [], memberships: peer.memberships() }
   const known = mergeNodes(await readKnownNodes(publisher), polled, list.atMs)
-  const online = list.peers > 0 && { online: new Set(answered.map(({ key }) => key)) }
-  return countInstallations(known, authority.trustState, { channel, nowMs: list.atMs, ...online })
+  return countInstallations(known, authority.trustState, { channel, nowMs: list.atMs })
 }

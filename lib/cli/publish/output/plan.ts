@@ -58,7 +58,7 @@ export function planSummary({ plan }: Policy): string {
 function stepsText(policy: Policy): string {
   const { plan } = policy
   if (isImmediate(policy) && isIntermittent(policy))
-    return `${pluralize(plan.nodes, 'node')}, each at its next check`
+    return `${pluralize(plan.nodes, 'node')}, ${planRules(policy).isHotfix ? 'a few first and then ' : ''}each at its next check`
   if (isImmediate(policy) && plan.nodes > 1)
     return `${plan.nodes} nodes, ${planRules(policy).needsFirstSuccess ? 'one first and then ' : ''}half at a time, without stages or measurements`
   if (plan.small) return plan.members === 1 ? '1 node' : `${plan.members} nodes, one first`

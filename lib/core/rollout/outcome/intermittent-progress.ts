@@ -3,11 +3,12 @@
  * signed dates, the reports and the time, so a program that runs for a second reaches the same
  * result as one that has watched for days.
  */
-import { HOUR, PPM } from '../../base/units.ts'
+import { HOUR, PPM, SECOND } from '../../base/units.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { type Reporter } from '../../evidence/reports/reporter.ts'
 import type { PlannedStage } from '../../evidence/stage-plan.ts'
+import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { networkRules } from '../../evidence/modes.ts'
@@ -29,6 +30,8 @@ export interface IntermittentProgress {
   /** When the stage was due to open, by the release's clock. */
   readonly openedMs: number
   readonly canaries: readonly Reporter[]
+  /** Those that have given up their place, and may still start the release. */
+  readonly withdrawn: readonly Reporter[]
   readonly passed: number
   /** The passes that the stage needs. */
   readonly quota: number
@@ -42,27 +45,35 @@ export interface IntermittentProgress {
 const briefBakeMs = HOUR
 /** After this many bakes, a stage is judged by the installations that have turned up. */
 const overdueBakes = 3
+/** A hotfix is offered to one of this many installations at a time. */
+const nodesPerOffer = 100
+/** The most at a time, which keeps all offers among the 200 installations that report. */
+const hotfixWidthMax = 12
+/** The rounds of offers in a hotfix's first day. Its failures are measured against these. */
+const firstRounds = 4
 
 export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): IntermittentProgress {
   const { pool, nowMs } = input
   const { policy, stagePlan, rules } = facts.rollout
   const tally = countResults(pool.reporters(facts.hex).filter(({ conflict }) => !conflict))
-  const { active: canaries, passed: passes } = tally
+  const { active: canaries, passed: passes, withdrawn } = tally
   const signedMs = (node: Reporter): number => reportedMs(node, input.trustState.network)
   const passed = passes.length
   const bad = [...tally.failing, ...tally.doubts]
-  const doubts = rules.isImmediate ? [] : bad.filter((node) => signedMs(node) > facts.widenedMs)
+  const acceptsAll = rules.isImmediate && !isTriedByFew(input, facts)
+  const doubts = acceptsAll ? [] : bad.filter((node) => signedMs(node) > facts.widenedMs)
   const results = passed + bad.length
   const isHeld = isAlarming(input, facts, doubts, results)
   const isClean = !isHeld && isTolerable(facts, doubts.length, results)
   // A release that was queued is overdue from the start, so its reports must be old as well.
   const successMs = policy.gate.checkpointsMs[checkpoint.success] ?? 0
-  const hasOldPass = passes.some(
-    (node) => node.result.age >= reportSeq.success || nowMs >= signedMs(node) + successMs
-  )
+  const startMs = Math.max(facts.known.body.head.issuedMs, policy.time.startAtMs)
+  // The first pass after a withdrawal has the number of an old one.
+  const isOld = (node: Reporter): boolean =>
+    node.result.age >= reportSeq.success && signedMs(node) + SECOND >= startMs + successMs
+  const hasOldPass = passes.some((node) => isOld(node) || nowMs >= signedMs(node) + successMs)
 
   const stages = stagePlan.list.filter(({ population }) => population === 0)
-  const startMs = Math.max(facts.known.body.head.issuedMs, policy.time.startAtMs)
   // Passes against a broken version do not end the first stage, unless no other node turns up.
   const isTried =
     facts.known.body.fixes !== null ||
@@ -70,7 +81,7 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
     passes.some((node) => !wasBroken(facts.rollout, node)) ||
     nowMs >= startMs + overdueBakes * (stages[0]?.bakeMs ?? 0)
   // A later report has replaced the first pass of an installation that has lasted this long.
-  const hasLasted = passes.some(({ result }) => result.age >= reportSeq.success)
+  const hasLasted = passes.some(isOld)
   const observedMs = hasLasted ? -Infinity : firstStageEndMs(input.trustState, facts, passes)
   let dueMs = startMs
   for (const [index, stage] of stages.entries()) {
@@ -97,9 +108,22 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
     const running = isHeld ? 'hold' : isProven ? 'completed' : waiting
     const phase = mustHalt(input, facts, tally.failing, results) ? 'halted' : running
     const changesMs = [briefMs, dueMs, overdueMs, observedMs]
-    return { phase, stage, openedMs, canaries, passed, quota, doubts, changesMs }
+    return { phase, stage, openedMs, canaries, withdrawn, passed, quota, doubts, changesMs }
   }
   throw new Error(`release ${facts.hex} has no stage`)
+}
+
+/** Whether the release is a hotfix, which a few installations try first unless the signers waive that. */
+export function isTriedByFew(
+  { trustState }: Pick<Knowledge, 'trustState'>,
+  { id, rollout }: ReleaseFacts
+): boolean {
+  return rollout.rules.isHotfix && !isWidenedToAll(trustState, id)
+}
+
+/** How many installations are offered such a hotfix at a time. */
+export function hotfixWidth({ rollout }: ReleaseFacts): number {
+  return Math.min(hotfixWidthMax, Math.ceil(rollout.stagePlan.nodes / nodesPerOffer))
 }
 
 /** How many installations may have the release by the end of a stage. */
@@ -115,7 +139,7 @@ function isTolerable({ rollout }: ReleaseFacts, bad: number, of: number): boolea
 
 /** Failures arrive before passes, so they are measured against at least the whole first stage. */
 function isAlarming(
-  { pool }: Knowledge,
+  input: Knowledge,
   facts: ReleaseFacts,
   bad: readonly Reporter[],
   results: number
@@ -124,14 +148,17 @@ function isAlarming(
   const sizeOf = ({ maxCanaries, widthPpm }: PlannedStage): number =>
     Math.min(maxCanaries, Math.ceil((nodes * widthPpm) / PPM))
   const first = list.find(({ population }) => population === 0)
-  const least = first === undefined ? 1 : sizeOf(first)
+  const firstSize = first === undefined ? 1 : sizeOf(first)
+  const least = isTriedByFew(input, facts)
+    ? Math.min(firstSize, firstRounds * hotfixWidth(facts))
+    : firstSize
   if (!isTolerable(facts, bad.length, Math.max(results, least))) return true
   // Forged passes must not outnumber real failures, so the signed size of each stage counts too.
   const isAlarmingIn = (planned: PlannedStage): boolean => {
     const own = bad.filter((node) => node.stage === planned.stage)
     return !isTolerable(facts, own.length, Math.max(least, sizeOf(planned)))
   }
-  return !networkRules(pool).trustsReports && list.some(isAlarmingIn)
+  return !networkRules(input.pool).trustsReports && list.some(isAlarmingIn)
 }
 
 /** A halt takes two failed attempts by members, and a `widen` does not prevent it. */

@@ -473,9 +473,17 @@ function dueSuccessReport(
   const verdict = context.input.node.canaryVerdict ?? 'passed'
   if (verdict !== 'passed') return verdict === 'waiting' ? null : holdReport(enrolled)
   const mark = outcome === 'measured' && !isAbstaining(context) ? 'measured' : undefined
-  const seq = mark === enrolled.mark ? reached : Math.max(reached, next)
+  // An installation that has given up its place has used the number of the first pass.
+  const isNews = mark !== enrolled.mark || followsWithdrawal(context)
+  const seq = isNews ? Math.max(reached, next) : reached
   if (seq < next || seq > reportSeq.last) return null
   return mark === undefined ? { seq } : { seq, mark }
+}
+
+function followsWithdrawal(context: RolloutContext): boolean {
+  const { input, facts } = context
+  if (!facts.rollout.rules.isIntermittent) return false
+  return tallyOf(context).withdrawn.some(({ hex }) => hex === toHex(input.self.nodeKey))
 }
 
 function holdReport({ arm, mark, seq }: OwnEnrolment): SuccessReport | null {

@@ -9,6 +9,7 @@ import { hasWithdrawn } from '../progress/own-attempt.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { suspectedHarm } from '../progress/failing-member.ts'
 import { includesId } from '../state/input.ts'
+import { hasLeftOfferUnused } from '../stages/intermittent-offers.ts'
 import { hasHostFault } from './fault-attribution.ts'
 
 const lastingConditions = ['platform', 'requirements', 'dead-end'] as const
@@ -37,13 +38,14 @@ export function mayBeDamaged(context: RolloutContext): boolean {
 }
 
 /**
- * An enrolled node gives up its turn if it has long waited for members that are down, or if the
- * release may have made members fail.
+ * An enrolled node gives up its turn if it has long waited for members that are down, if the
+ * release may have made members fail, or if its user does not restart.
  */
 export function hasYieldedTurn(context: RolloutContext): boolean {
   const { input, facts } = context
   const { stopWait, busy } = input.node
   if (busy !== null) return false
+  if (hasLeftOfferUnused(context)) return true
   if (stopWait?.isLasting === true && equal(stopWait.release, facts.id)) return true
   const run = input.memory.runs[facts.hex]
   return run !== undefined && suspectedHarm(context, run) !== null

@@ -257,9 +257,10 @@ export function findAwaited(context: RolloutContext, run: Run): Wait | null {
   )
 }
 
-/** The signers of a hotfix expect it to reach everyone at once. */
+/** The signers of a hotfix expect it to reach everyone at once, and an app may have no tester. */
 function testerWait(context: RolloutContext, run: Run): Wait | null {
-  const { isHotfix, knowsMembers } = rulesOf(context)
+  const { isHotfix, isIntermittent, knowsMembers } = rulesOf(context)
   const hasFollowers = knowsMembers && !isPrivate(context.facts.known.body)
-  return isHotfix && hasFollowers && awaitsTester(context, run) ? { kind: 'tester' } : null
+  const isTold = (isHotfix || isIntermittent) && hasFollowers
+  return isTold && awaitsTester(context, run) ? { kind: 'tester' } : null
 }

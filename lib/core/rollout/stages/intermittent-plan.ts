@@ -1,6 +1,6 @@
 /** The state and the turns of a rollout among programs that are rarely online. */
 import { toHex } from '../../base/bytes.ts'
-import { DAY } from '../../base/units.ts'
+import { SECOND } from '../../base/units.ts'
 import { byRank } from '../../evidence/draws.ts'
 import { isUnderWay, type Run } from '../state/memory.ts'
 import { isReporter } from '../reporting/own-evidence.ts'
@@ -15,7 +15,9 @@ import {
   type RolloutPosition
 } from '../progress/context.ts'
 import {
+  hotfixWidth,
   intermittentProgress,
+  isTriedByFew,
   placesOf,
   type IntermittentProgress
 } from '../outcome/intermittent-progress.ts'
@@ -23,12 +25,13 @@ import { completeRun } from '../outcome/proof.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import { applySuspension } from './suspension.ts'
 import type { Wait } from '../state/wait.ts'
-import { hasClaimedPlace } from '../progress/own-attempt.ts'
+import { canaryEnrolment, hasClaimedPlace } from '../progress/own-attempt.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
+import { abandonedMs, holdsOffer, idleRoundsMax, nextOfferMs } from './intermittent-offers.ts'
 
-/** An installation that has no result by then may never run again, and another takes its place. */
-const abandonedMs = 2 * DAY
+/** As many places as a stage has may be given up, and at least this many. */
+const idlePlacesMin = 2
 
 /**
  * Copies the state that `intermittentProgress` derives from the reports and the time into the run.
@@ -60,9 +63,22 @@ export function intermittentPlace(
   const isAdmitted = isLive && mayInstall(context, progress, position)
   const { stage, passed, quota } = progress
   const waiting = `stage ${stage.stage} is open to others; ${passed} of ${quota} have passed it`
-  const isLimited = position.member !== null && stageAt(context, stage.stage + 1) !== undefined
-  const isConfirmed = isAdmitted && (!isLimited || hasClaimedPlace(context, run))
+  const needsNoClaim = position.member === null || holdsOffer(context)
+  const isConfirmed = isAdmitted && (needsNoClaim || isClaimConfirmed(context, run, progress))
   return { isAdmitted, isConfirmed, text: () => (isAdmitted ? "it is this node's turn" : waiting) }
+}
+
+function isClaimConfirmed(
+  context: RolloutContext,
+  run: Run,
+  { stage }: IntermittentProgress
+): boolean {
+  if (!isTriedByFew(context.input, context.facts))
+    return stageAt(context, stage.stage + 1) === undefined || hasClaimedPlace(context, run)
+  // Claims are dated in whole seconds, so one that is made later in this second may come first.
+  const rivalsMs = (canaryEnrolment(run)?.enrolMs ?? Infinity) + SECOND
+  if (!context.wakeup.reached(rivalsMs)) return false
+  return hasClaimedPlace(context, run) && isInformed(context, rivalsMs)
 }
 
 function mayInstall(
@@ -71,9 +87,12 @@ function mayInstall(
   position: RolloutPosition
 ): boolean {
   const { input, facts, wakeup } = context
-  const { stage, openedMs, passed, canaries } = progress
+  const { stage, openedMs, passed } = progress
   const own = position.stage === null ? undefined : stageAt(context, position.stage)
   if (own === undefined) return false
+  if (holdsOffer(context)) return true
+  if (isTriedByFew(input, facts))
+    return position.member === null || mayTryHotfix(context, progress, position, own.stage)
   if (facts.rollout.rules.isImmediate) return true
   // Staying on a broken release is no safer, so one pass is enough for all who run it.
   if (own.population === 1) return own.step === 1 || passed > 0
@@ -81,31 +100,62 @@ function mayInstall(
   // Without an invite it takes no place and sends no warning, so it follows a stage behind.
   if (position.member === null) return own.stage < stage.stage
 
-  const ownKey = toHex(input.self.nodeKey)
-  const self = canaries.find(({ hex }) => hex === ownKey)
-  if (self !== undefined && hasResult(self)) return true
+  const places = placesOf(facts, stage)
   // Broken installations have as many places again, so that they keep no healthy one from its trial.
   const isBroken = wasBroken(facts.rollout, position)
-  const others = canaries.filter(
-    (other) => other !== self && wasBroken(facts.rollout, other) === isBroken
-  )
-  const signedMs = (node: Reporter): number => reportedMs(node, input.trustState.network)
-  const ahead = others.filter(
-    (other) =>
-      self === undefined ||
-      hasResult(other) ||
-      (signedMs(other) - signedMs(self) || byRank(other, self)) < 0
-  )
+  const isRival = (other: Reporter): boolean => wasBroken(facts.rollout, other) === isBroken
+  const claims = claimsOf(context, progress, Math.max(idlePlacesMin, places))
+  const { self } = claims
+  if (self !== undefined && hasResult(self)) return true
+  const ahead = claims.ahead.filter(isRival)
   const taken = ahead.filter(
-    (other) => hasResult(other) || !wakeup.reached(signedMs(other) + abandonedMs)
+    (other) => hasResult(other) || !wakeup.reached(signedMs(context, other) + abandonedMs)
   )
-  const places = placesOf(facts, stage)
   const hasRoom = (limit: number): boolean => taken.length < limit && ahead.length < 2 * limit
   if (self !== undefined || isBroken || own.stage <= stage.stage) return hasRoom(places)
   // The draw may have picked too few, or programs that nobody uses. Others then fill the stage.
   const isDrawOver = places <= tinyNodes || wakeup.reached(openedMs + stage.bakeMs / 2)
   const counts = isReporter(context, { arm: 'canary', stage: own.stage, position })
   return isDrawOver && counts && hasRoom(Math.min(places, stage.maxCanaries / 2))
+}
+
+/** Until a hotfix has passed, only members whose reports count try it, a few at a time. */
+function mayTryHotfix(
+  context: RolloutContext,
+  progress: IntermittentProgress,
+  position: RolloutPosition,
+  stage: number
+): boolean {
+  const width = hotfixWidth(context.facts)
+  const { self, ahead } = claimsOf(context, progress, idleRoundsMax * width)
+  if (self !== undefined && hasResult(self)) return true
+  if (self === undefined && !isReporter(context, { arm: 'canary', stage, position })) return false
+  const datesOf = (nodes: readonly Reporter[]): number[] =>
+    nodes.map((node) => signedMs(context, node)).toSorted((a, b) => a - b)
+  const claimsMs = datesOf(ahead.filter((other) => !hasResult(other)))
+  const freedMs = Math.max(...datesOf(progress.withdrawn))
+  return context.wakeup.reached(nextOfferMs({ claimsMs, freedMs, width }))
+}
+
+/** This node's claim, and those before it. The first `idleMax` places that were given up are free. */
+function claimsOf(
+  context: RolloutContext,
+  { canaries, withdrawn }: IntermittentProgress,
+  idleMax: number
+): { readonly self: Reporter | undefined; readonly ahead: readonly Reporter[] } {
+  const ownKey = toHex(context.input.self.nodeKey)
+  const byDate = (a: Reporter, b: Reporter): number =>
+    signedMs(context, a) - signedMs(context, b) || byRank(a, b)
+  const self = canaries.find(({ hex }) => hex === ownKey)
+  const earlier = canaries.filter(
+    (other) => other !== self && (self === undefined || hasResult(other) || byDate(other, self) < 0)
+  )
+  const idle = withdrawn.filter(({ hex }) => hex !== ownKey).toSorted(byDate)
+  return { self, ahead: [...earlier, ...idle.slice(idleMax)] }
+}
+
+function signedMs({ input }: RolloutContext, node: Reporter): number {
+  return reportedMs(node, input.trustState.network)
 }
 
 /** The results that hold the rollout, or none. */
@@ -137,5 +187,5 @@ export function intermittentStall({ input, facts, wakeup }: RolloutContext): Wai
 }
 
 function hasResult({ result }: Reporter): boolean {
-  return result.kind !== 'trying'
+  return result.kind !== 'trying' && result.kind !== 'withdrawn'
 }

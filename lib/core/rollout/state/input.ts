@@ -84,6 +84,8 @@ export interface SelfFacts {
   readonly shortLived?: boolean
   /** A program that updates itself. Nobody is there to repair it by hand. */
   readonly isInstallation?: boolean
+  /** The release that the program has been told to start and has not, and since when it waits online. */
+  readonly offer?: { readonly release: Bytes; readonly sinceMs: number } | undefined
   /** A program's approval of an older version after a change of channel, since it has no `apply`. */
   readonly allowsDowngrade?: boolean
   /** Absent if no era is known. */

@@ -19,7 +19,7 @@ export function trialResult(
   { result, finding }: Comparison
 ): NonNullable<DecideInput['node']['analysis']> {
   const release = fromZ32(running)
-  const hasCrashed = (streak?.crashes ?? 0) > 0
+  const hasCrashed = (streak?.crashes ?? 0) > 0 && streak?.isUnexplained !== true
   if (hasCrashed || finding !== null) {
     const hold =
       finding && !hasCrashed ? `${findingName(finding)} is worse` : 'the program has crashed'
@@ -30,7 +30,10 @@ export function trialResult(
   )
   const isFirstStage = facts === undefined || intermittentProgress(input, facts).stage.step === 1
   const ageMs = input.nowMs - (sinceMs ?? input.nowMs)
-  const hasWorked = hasRun === true || (streak === undefined && ageMs >= provenMs)
+  // Even a hotfix does not pass while every run of it has ended badly, and none has stayed up since.
+  if (hasRun !== true && streak !== undefined && input.self.shortLived === true)
+    return { release, state: 'measuring', isFailing: true, isFirstNode: true }
+  const hasWorked = hasRun === true || ageMs >= provenMs
   const lacksReadings = result === 'few' && ageMs < readingsWaitMs
   if (isFirstStage && (!hasWorked || lacksReadings)) return { release, state: 'measuring' }
   return { release, state: result === 'fine' ? 'passed' : 'not-measured' }

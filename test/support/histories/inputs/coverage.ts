@@ -198,7 +198,7 @@ export const subscriptionMembers: Table<Exclude<keyof Subscription, symbol>> = {
   close: by('program closes')
 }
 
-export const updaterMembers: Table<keyof Updater> = {
+export const updaterMembers: Table<keyof Updater & string> = {
   current: observes,
   next: observes,
   url: observes,
@@ -216,6 +216,7 @@ export const updaterMembers: Table<keyof Updater> = {
   resume: updaters('updater.resume('),
   skip: updaters('updater.skip('),
   unskip: updaters('updater.unskip('),
+  restart: inFile('histories/updaters/urgent.ts', 'updater.restart('),
   close: updaters('updater.close(')
 }
 
@@ -241,6 +242,7 @@ export const libraryOptions: Table<keyof UpdaterOptions> = {
   allowDowngrade: because(
     'It only approves a release for this program, as `apply` does for a daemon.'
   ),
+  relaunch: inFile('histories/updaters/urgent.ts', 'relaunch()'),
   runValidation: refusesRelease,
   ignoreActivate: refusesRelease,
   validate: refusesRelease,

@@ -62,6 +62,9 @@ export class Hub {
   isOnline = true
   /** Installations use the seeder's own statements and pool, which is faster but allows no faults. */
   isShared = false
+  /** Online installations hear of a report at once, and not only at their next decision. */
+  pushesReports = false
+  readonly listeners = new Set<() => void>()
   /** Runs in the middle of each download. */
   duringDownload: () => unknown = noop
   readonly #network: statements.TestNetwork

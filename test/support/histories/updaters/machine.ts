@@ -111,12 +111,13 @@ export class SimulatedProcess {
         this.hasGoneOnline = true
         return Session.open(deps, node)
       },
-      updateDetached: (options) => void this.detached.push(options)
+      updateDetached: (options) => void this.detached.push(options),
+      relaunch: async () => this.exit('ok')
     }
   }
 
-  exit(end: ProcessEnd): void {
-    if (this.isAlive) this.#onExit(end)
+  exit(end: ProcessEnd, exitCode?: number): void {
+    if (this.isAlive) this.#onExit(end, exitCode)
     this.kill()
   }
 
@@ -275,12 +276,19 @@ function gossipWithHub(
       }
       syncedMs = hub.clock.steadyMs()
     },
-    publish: (wire: Bytes) => pool.offer(wire, hub.clock.wallMs()),
+    publish(wire: Bytes) {
+      const verdict = pool.offer(wire, hub.clock.wallMs())
+      for (const listener of hub.listeners) listener()
+      return verdict
+    },
     settled: (sinceMs: number) => syncedMs > -Infinity && syncedMs >= sinceMs,
     peers: () => (isUp() ? [{ ...peer, digest: authorityDigest(hub.authority.trustState) }] : []),
     coverage: () => PPM,
     clockSkewMs: () => null,
-    onChange: () => noop,
+    onChange(listener: () => void) {
+      if (hub.pushesReports) hub.listeners.add(listener)
+      return () => hub.listeners.delete(listener)
+    },
     onStream: () => noop,
     search: noop,
     whyNoPeers: () => null,

@@ -3,8 +3,8 @@
  * the rollout code: an installation always starts, goes back only from a version that is bad, was
  * stopped, that its own faults have failed or whose installer was replaced, and after the last fault reaches the release in
  * service. It never starts a release whose requirement it lacks, and no start waits after a quit.
- * Second starts, runs as root and pauses fail no good release. A pause has no traffic, and a skipped
- * release starts only if it is required.
+ * Second starts, runs as root and pauses fail no good release. A pause has no traffic, except
+ * at the start after a crash, and a skipped release starts only if it is required.
  */
 import { cached } from '../../../../lib/core/base/once.ts'
 import { DAY, HOUR } from '../../../../lib/core/base/units.ts'
@@ -101,12 +101,6 @@ class UpdaterHistory {
     hub.isOnline = true
     for (const version of hub.versions)
       if (version.quality !== 'good' && !version.isAborted) await hub.abort(version)
-    // A pause holds even for an app that crashes before it can offer to resume. Only an installer helps there.
-    for (const one of installations) {
-      const { quality } = hub.versions.find(({ label }) => label === one.installers.at(-1))!
-      if (one.pausedAt !== null && quality !== 'good' && quality !== 'errors')
-        one.reinstall(hub.versions[0]!)
-    }
     await audience.pass(4 * DAY)
     const stuck = installations.findIndex(({ runs }) => runs === undefined || runs.isAborted)
     if (stuck >= 0) throw new Error(`installation ${stuck} still runs an aborted version`)
@@ -182,7 +176,12 @@ class UpdaterHistory {
     return { seconds, choice, losesRace, isHelp: happens(0.1), isAfterRoot: happens(0.2) }
   }
 
-  #checkChoices({ pausedAt, traffic, skipped, started, installers }: Installation): void {
+  #checkChoices(installation: Installation): void {
+    const { traffic, skipped, started, installers, lastRun } = installation
+    const hasCrashed = !['good', 'errors', undefined].includes(started.at(-2)?.quality)
+    if (installation.pausedAt !== null && lastRun.hasWaited && hasCrashed)
+      installation.pausedAt = traffic
+    const { pausedAt } = installation
     if (pausedAt !== null && traffic > pausedAt)
       throw new Error('it used the network during a pause')
     const [before, now] = [started.at(-2), started.at(-1)]
