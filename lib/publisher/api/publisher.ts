@@ -22,7 +22,7 @@ import { likelyBlocking } from '../release/queue.ts'
 import { releaseName } from '../release/select.ts'
 import { baseTreeFinder } from '../operations/published-trees.ts'
 import { checkFileKind } from '../keys/file-kinds.ts'
-import { draftFromStatement, draftName, encodeDraftRequest, type Draft } from '../drafts/request.ts'
+import { draftFromStatement, draftName, type Draft } from '../drafts/request.ts'
 import { decodePackFile, encodePackFile } from '../pack/pack.ts'
 import { draftRelease, withOtaJson } from '../operations/propose.ts'
 import { finishPack, scanFolder, type PackResult, type ScannedFolder } from '../operations/pack.ts'
@@ -57,6 +57,8 @@ import type {
 } from './types.ts'
 import { sessionOptions, type Home } from './home.ts'
 import { openSeeder } from './seeder.ts'
+import { releaseSettings } from './settings.ts'
+import { abort, readStatus, rollback, toRequest, widen } from './steer.ts'
 import { waitForRollout } from './wait.ts'
 
 /** Opens nothing until a method is called. */
@@ -97,6 +99,10 @@ export function createPublisher(options: PublisherOptions = {}): Publisher {
       keepAlive(signal, () =>
         waitForRollout(home, release, settings.timeoutMs, keyOpener(publisher, settings.signAgain))
       ),
+    status: () => keepAlive(signal, () => readStatus(home)),
+    widen: (release, settings = {}) => keepAlive(signal, () => widen(home, release, settings)),
+    abort: (release, settings = {}) => keepAlive(signal, () => abort(home, release, settings)),
+    rollback: (settings = {}) => keepAlive(signal, () => rollback(home, settings)),
     seed: (settings = {}) => keepAlive(signal, () => openSeeder(home, settings))
   }
 }
@@ -159,23 +165,7 @@ async function propose(
   options: ProposeOptions
 ): Promise<ReleaseRequest> {
   const { operation, publisher } = home
-  const { nodes = null } = options
-  if (nodes !== null) parseCount(String(nodes), 'nodes', { min: 1, max: 100_000_000 })
-  const settings = await withChannel(publisher, {
-    channel: options.channel ?? null,
-    kind: options.kind ?? null,
-    plan: options.plan ?? null,
-    nodes,
-    label: options.label ?? null,
-    notes: options.notes ?? '',
-    supersedes: options.supersedes ?? null,
-    fixes: options.fixes ?? null,
-    floor: options.floor ?? null,
-    drawSigners: options.draw ?? [],
-    seq: null,
-    force: options.force === true,
-    isHotfix: options.now === true
-  })
+  const settings = await withChannel(publisher, await releaseSettings(publisher, options))
   const files = packs.flatMap((file) => decodePackFile(bytesOf(file, 'the pack'), 'the pack'))
   const content = {
     packs: await Promise.all(files.map((file) => withOtaJson(publisher, file))),
@@ -189,7 +179,7 @@ async function propose(
     const request = {
       ...settings,
       ...content,
-      counted: nodes === null ? await countChannel(operation, peers, settings.channel) : null,
+      counted: settings.nodes === null ? await countChannel(operation, peers, settings.channel) : null,
       defaultKind: 'code' as const,
       blocked: findBlockedRollout(peers, settings.channel)
     }
@@ -205,9 +195,8 @@ async function propose(
     }
     return proposed
   })
-  const text = toText(toLine(encodeDraftRequest(draft)))
   const { channel, seq, label } = release
-  return { text, id: toZ32(draft.id), channel, seq, label }
+  return { ...toRequest(draft), channel, seq, label }
 }
 
 async function sign(

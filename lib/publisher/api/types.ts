@@ -68,6 +68,7 @@ export interface ProposeOptions {
   readonly plan?: string
   readonly nodes?: number
   readonly label?: string
+  /** The text itself, unlike `--notes`, which takes a file. */
   readonly notes?: string
   readonly supersedes?: string
   readonly fixes?: string
@@ -79,8 +80,65 @@ export interface ProposeOptions {
   readonly force?: boolean
 }
 
-export interface ReleaseRequest extends FileText {
+export interface RollbackOptions
+  extends Pick<ProposeOptions, 'channel' | 'plan' | 'nodes' | 'label' | 'notes' | 'floor'> {
+  /** The release to return to. Default: the one that was in service before. */
+  readonly to?: string
+  /** Accepts a release that has failed, or that cannot take over the app's state. */
+  readonly force?: boolean
+}
+
+export interface WidenOptions {
+  /** The stage to open. A plan with stages needs this or `all`. */
+  readonly to?: number
+  /** Lets every node upgrade now. */
+  readonly all?: boolean
+  readonly reason?: string
+}
+
+export interface AbortOptions {
+  /** The oldest release that nodes may run from now on. */
+  readonly floor?: string
+  readonly reason?: string
+}
+
+/** What `ota-publish status` shows. Its texts quote nodes, so escape them for a terminal. */
+export interface FleetStatus {
+  /** The current rollout of each channel. */
+  readonly rollouts: readonly {
+    readonly id: string
+    readonly channel: string
+    readonly label: string
+    /** As in `status --json`, such as `filling`, `hold`, `halted` or `completed`. */
+    readonly state: string
+    readonly summary: string
+    /** The channel's nodes, those that run the release, and those on which it has failed. */
+    readonly nodes: number
+    readonly running: number
+    readonly failures: number
+    /** The id of the release that new nodes install. */
+    readonly inService: string | null
+    /** Whether the rollout waits for the signers. */
+    readonly needsPerson: boolean
+    /** What it waits for; null once it has ended. */
+    readonly outlook: string | null
+  }[]
+  /** Worst first. */
+  readonly problems: readonly {
+    readonly kind: string
+    readonly severity: 'critical' | 'warning'
+    /** The node's name, if it concerns a single one. */
+    readonly node: string | null
+    readonly text: string
+  }[]
+}
+
+/** A statement that has no effect until it has been passed to `sign` and `commit`. */
+export interface SigningRequest extends FileText {
   readonly id: string
+}
+
+export interface ReleaseRequest extends SigningRequest {
   readonly channel: string
   readonly seq: number
   readonly label: string
@@ -158,6 +216,14 @@ export interface Publisher {
    * succeeds, with the code of `release --wait`, and `result` and `summary` among the error's facts.
    */
   wait(release: string, options?: WaitOptions): Promise<FinishedRollout>
+  /** Asks the fleet. Rejects with `NO_PEERS` if no peer answers. */
+  status(): Promise<FleetStatus>
+  /** Drafts a statement that advances a rollout early, or finishes it. */
+  widen(release: string, options?: WidenOptions): Promise<SigningRequest>
+  /** Drafts a statement that ends a rollout, and rolls its nodes back. */
+  abort(release: string, options?: AbortOptions): Promise<SigningRequest>
+  /** Drafts a release with earlier files. Null if the channel has already gone back. */
+  rollback(options?: RollbackOptions): Promise<ReleaseRequest | null>
   /** Serves the home's releases, and keeps the process alive, until it is closed. */
   seed(options?: SeedOptions): Promise<Seeder>
 }

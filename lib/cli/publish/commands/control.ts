@@ -1,17 +1,15 @@
 /** The `pause`, `abort`, `widen`, `resume` and `retire` commands. */
 import { isWidenedToAll, refusals } from '../../../core/trust/queries/release-permission.ts'
-import { equal, fromText, type Bytes } from '../../../core/base/bytes.ts'
+import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import {
-  draftControl,
   activeBlockers,
   type ControlOptions,
   type ReleaseBlocker,
   type WidenTarget
 } from '../../../publisher/drafts/control.ts'
-import { highestSigned } from '../../../publisher/keys/signing-journal.ts'
 import { draftName } from '../../../publisher/drafts/request.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText, pluralize } from '../../../core/base/format-text.ts'
@@ -19,9 +17,8 @@ import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
-import { parseFloor } from '../../../publisher/operations/propose.ts'
-import { normalizeNote } from '../../../core/base/user-text.ts'
-import { findControlledRelease } from '../find-release.ts'
+import { draftFleetControl, normaliseReason } from '../../../publisher/operations/control.ts'
+import { findControlledRelease } from '../../../publisher/release/find-named.ts'
 import { publishDecision, type Decision } from '../publish-draft.ts'
 import { planInterimBrake } from '../interim-brake.ts'
 import { openHome, openSyncedHome } from '../home.ts'
@@ -30,22 +27,13 @@ import { withSyncedView } from '../synced-view.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
 import type { Pool } from '../../../core/evidence/pool.ts'
 import { releaseObjections } from '../../../publisher/network/evidence-sync.ts'
-import {
-  type ControlledFleet,
-  whyAbortMovesNothing,
-  whyResumeMovesNothing,
-  whyWidenMovesNothing
-} from '../../../publisher/release/idle-controls.ts'
-import { hasOpenQuestion, isStoppedByOutput } from '../../../publisher/release/stopped-by-output.ts'
 import { abortWithoutRollback } from '../../../publisher/review/one-way.ts'
 import { draftRetirement } from '../../../publisher/drafts/retire.ts'
 import { readKnownNodes, retentionMs } from '../../../publisher/members/known-nodes.ts'
 import { continueDraft } from '../cosigning/continue-draft.ts'
-import { findReportingKeys } from '../../../publisher/members/reporting-keys.ts'
 
 /** Maximum number of stages in a plan. */
 const STAGES_MAX = 64
-const REASON_BYTES = 256
 
 const EFFECTS: Readonly<Record<ControlOptions['action'] | 'all' | 'accept', string>> = {
   all: 'every node upgrades now',
@@ -135,37 +123,23 @@ async function control(
   const stop = wanted === 'abort' || wanted === 'pause' ? wanted : null
   const asked = { ...syncBeforeDecision(context, 'releases'), needsFleet: stop === null }
   const found = await withSyncedView(context, home, asked, async (view) => ({
-    release: await findControlledRelease(context, home, view, wanted),
+    release: await findControlledRelease(context, home, view, { name: context.args[0] ?? '', action: wanted }),
     pool: view.peer.pool,
     statuses: view.peer.gossip?.names.list() ?? [],
     sync: view.result
   }))
   const { release, pool, sync } = found
   const { trustState } = authority
-  const acceptsOutput = wanted === 'widen' && isStoppedByOutput(trustState, release.id, found)
-  const action = acceptsOutput ? 'resume' : wanted
-  const acceptsGuesses = action === 'widen' && hasOpenQuestion(release.id, found)
-  const blockers = wanted === 'resume' ? findBlockers(home, pool, release) : null
-  const lifts = blockers ? await chooseLifts(context, publisher, blockers, request.lifts ?? []) : []
-  const reason = normaliseReason(flags.text('reason'))
-  const signed = await highestSigned(publisher, trustState.network, {
-    tag: 'resume',
-    release: release.id
-  })
-  const fresh = draftControl(trustState, release, {
-    action,
-    signed: signed ?? 0,
-    acceptsOutput,
-    acceptsGuesses,
-    reason,
-    floor: await parseFloor(publisher, trustState, request.floor ?? null, release.body.channel),
-    stage: request.stage ?? 0,
+  const inForce = wanted === 'resume' ? findBlockers(home, pool, release) : null
+  const lifts = inForce ? await chooseLifts(context, publisher, inForce, request.lifts ?? []) : []
+  const { action, reason, warning, ...fresh } = await draftFleetControl(home, found, {
+    ...request,
+    action: wanted,
+    reason: flags.text('reason'),
     lifts,
-    inForce: blockers ?? [],
-    exclude: await findReportingKeys({ ...home, pool }, release, request.exclude ?? []),
-    nowMs: publisher.clock.wallMs()
+    inForce: inForce ?? []
   })
-  const draft = await continueDraft(context, home, fresh)
+  const draft = await continueDraft(context, home, fresh.draft)
   const lifted = lifts.length === 0 ? '' : `  lifts ${lifts.map((id) => out.id(id)).join(', ')}`
   const { resume: number = 0, stage = 0 } = draft.body.tag === 'control' ? draft.body.control : {}
   const data = { control: draft.id, action, release: release.id, number, stage, lifts }
@@ -176,15 +150,11 @@ async function control(
     action === 'abort' && draft.body.tag === 'control'
       ? abortWithoutRollback({ ...found, trustState }, release, draft.body.control.floor)
       : null
-  const effect = stays ?? EFFECTS[isForAll ? 'all' : acceptsOutput ? 'accept' : action]
+  const effect = stays ?? EFFECTS[isForAll ? 'all' : action === wanted ? action : 'accept']
   const isFinishing = action === 'resume' && isWidenedToAll(trustState, release.id)
   const pace = isFinishing ? `; widen --all still applies, so ${EFFECTS.all}` : ''
   const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${effect}${pace}`
-  const fleet = { ...found, trustState, nowMs: publisher.clock.wallMs() }
-  const idle =
-    acceptsGuesses || request.floor ? null : whyNoNodeMoves(fleet, action, isForAll ? 'all' : stage)
-  // The statement is signed all the same, since this home's evidence may be old.
-  if (idle !== null) out.warn(`this ${wanted} moves no node: ${idle}`)
+  if (warning !== null) out.warn(warning)
   return await decideAndWait(context, publisher, release, {
     draft,
     sync,
@@ -219,23 +189,6 @@ async function decideAndWait(
       'there is nothing to wait for: the resume is not published yet'
     )
   return await (await import('../release/follow-resume.ts')).followResume(context, release, data)
-}
-
-function whyNoNodeMoves(
-  { release, ...fleet }: ControlledFleet & { readonly release: KnownRelease },
-  action: ControlOptions['action'],
-  target: WidenTarget
-): string | null {
-  if (action === 'widen') return whyWidenMovesNothing(fleet, release, target)
-  if (action === 'resume') return whyResumeMovesNothing(fleet, release)
-  return action === 'abort' ? whyAbortMovesNothing(fleet, release) : null
-}
-
-function normaliseReason(text: string | null): string {
-  const reason = normalizeNote(text ?? '')
-  const size = fromText(reason).byteLength
-  if (size <= REASON_BYTES) return reason
-  throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${REASON_BYTES}`)
 }
 
 function findBlockers(
