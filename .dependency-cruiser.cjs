@@ -174,7 +174,7 @@ module.exports = {
           'dist/lib/host/sandbox/egress/probe-main.js'
         ]
       },
-      { path: '^node_modules/', pathNot: '^node_modules/(koffi|dns-packet)/', reachable: true }
+      { path: '^node_modules/', pathNot: '^node_modules/dns-packet/', reachable: true }
     ),
     forbid(
       'page-runs-in-a-browser',

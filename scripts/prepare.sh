@@ -21,3 +21,12 @@ In a clone, run:                    npm install --include=dev
 END
   exit 1
 fi
+
+# npm would warn of this script when it installs the tarball. `postpack` restores the manifest.
+case "${npm_command:-}" in pack | publish)
+  cp package.json dist/manifest.json
+  node -e 'const manifest = require("./dist/manifest.json")
+    delete manifest.scripts.prepare
+    fs.writeFileSync("package.json", JSON.stringify(manifest, null, 2))'
+  ;;
+esac

@@ -6,6 +6,7 @@ import test from 'brittle'
 import { addons, checkPackages } from '../../lib/daemon/doctor/package-checks.ts'
 import { platformFloor } from '../../lib/host/system/host-errors.ts'
 import { libraryMounts } from '../../lib/host/sandbox/jail/node-mounts.ts'
+import { koffiPackage } from '../../lib/host/system/koffi.ts'
 
 interface Manifest {
   readonly version: string
@@ -25,7 +26,7 @@ const shipped = Object.entries(lock.packages)
 const binaries = shipped.flatMap(({ path, name }) =>
   readdirSync(path, { recursive: true, encoding: 'utf8' })
     .filter((file) => /linux.*\.node$/.test(file))
-    .map((file) => ({ name: name.replace(/^@koromix\/.*/, 'koffi'), file: join(path, file) }))
+    .map((file) => ({ name, file: join(path, file) }))
 )
 
 test('doctor checks every addon that is shipped', (t) => {
@@ -41,6 +42,14 @@ test('every addon, and every package that can pull one in, is pinned and install
     t.is(versions.join(), declared[name], name)
   }
   t.ok(names.has('hypercore') && names.has('corestore'), 'including those with private API in use')
+})
+
+test('no dependency has an install script', (t) => {
+  const entries = Object.entries(lock.packages).filter(([path, { dev }]) => path !== '' && !dev)
+  t.alike(
+    entries.filter(([, entry]) => 'hasInstallScript' in entry),
+    []
+  )
 })
 
 test('the documented platform floor is what the addons link against', (t) => {
@@ -64,7 +73,7 @@ test('doctor reports missing, broken and crashing addons, and nested drift', asy
   }
   const dependencies = { 'fd-lock': '1.0.0', 'fs-native-extensions': '1.0.0' }
   writeFileSync(join(root, 'package.json'), JSON.stringify({ dependencies }))
-  for (const name of Object.keys(addons)) if (name !== 'koffi') add(name, '')
+  for (const name of Object.keys(addons)) if (name !== koffiPackage) add(name, '')
   add('rocksdb-native', 'throw new Error("cannot load", { cause: new Error("no GLIBC_2.34") })')
   add('fd-lock', '', { dependencies: { 'fs-native-extensions': '^1.0.0' } })
   const crash = 'process.kill(process.pid, "SIGKILL")'
@@ -75,7 +84,7 @@ test('doctor reports missing, broken and crashing addons, and nested drift', asy
     [
       `fail fs-native-extensions 1.1.0 ${onNode}: killed by SIGKILL`,
       `fail rocksdb-native 1.0.0 ${onNode}: no GLIBC_2.34`,
-      'warn koffi is not installed',
+      `warn ${koffiPackage} is not installed`,
       'warn untested versions: fs-native-extensions 1.1.0 (expected 1.0.0)'
     ]
   )

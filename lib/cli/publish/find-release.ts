@@ -5,10 +5,7 @@ import type { Pool } from '../../core/evidence/pool.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
-import {
-  labelledReleases,
-  resolveReleaseArgument
-} from '../../publisher/home/release-argument.ts'
+import { labelledReleases, resolveReleaseArgument } from '../../publisher/home/release-argument.ts'
 import { findNamedRelease } from '../../publisher/release/find-named.ts'
 import type { PublisherHome } from '../../publisher/trust-store.ts'
 import { syncUntil } from '../../publisher/network/peer-session.ts'

@@ -7,6 +7,7 @@ import {
   type InstalledPackage
 } from '../../host/system/installed-packages.ts'
 import { diagnoseAddon } from '../../host/system/host-errors.ts'
+import { koffiPackage } from '../../host/system/koffi.ts'
 import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
 
 /** Every native addon that Upswell loads. It can run without the optional ones. */
@@ -17,7 +18,7 @@ export const addons: Readonly<Record<string, 'required' | 'optional'>> = {
   'udx-native': 'required',
   'quickbit-native': 'optional',
   'simdle-native': 'optional',
-  koffi: 'optional'
+  ...(process.platform === 'linux' && { [koffiPackage]: 'optional' })
 }
 
 const reinstall = 'reinstall Upswell globally or in a project of its own'

@@ -1,10 +1,11 @@
 /** The system calls for containers that Node lacks. It loads a native addon, so few programs do. */
 import { closeSync, fstatSync, readSync, writeSync } from 'node:fs'
 import { getSystemErrorName } from 'node:util'
-import koffi from 'koffi'
+import { loadKoffi } from '../system/koffi.ts'
 import { readProc, readStat } from '../system/proc.ts'
 import { isSystemError } from '../system/system-errors.ts'
 
+const koffi = loadKoffi()
 const libc = koffi.load(null)
 const mountCall = libc.func('mount', 'int', ['str', 'str', 'str', 'unsigned long', 'str'])
 const umountCall = libc.func('umount', 'int', ['str'])

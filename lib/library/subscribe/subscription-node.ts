@@ -234,7 +234,9 @@ export class SubscriptionNode extends Resource {
   async fetch(
     name: string,
     folder: string,
-    options: Omit<TreeRequest, 'release' | 'artifact' | 'folder'> & { readonly isPrefetch?: boolean }
+    options: Omit<TreeRequest, 'release' | 'artifact' | 'folder'> & {
+      readonly isPrefetch?: boolean
+    }
   ): Promise<void> {
     const { authority, memory, gossip, folders } = this.components
     const { trustState } = authority

@@ -90,7 +90,7 @@ export const realIo: UpdaterIo = {
   },
   updateDetached,
   // Loaded here, because most runs start no process.
-  relaunch: async () => (await import('./relaunch.ts')).relaunch(startFolder)
+  relaunch: async () => await (await import('./relaunch.ts')).relaunch(startFolder)
 }
 
 const exitListeners = new Map<string, ExitListener>()

@@ -82,7 +82,14 @@ export class RunRecord {
 function parseName(name: string) {
   const [time, unique = '', version, suffix, code, seconds = 0] = name.split(/[-.]/)
   const exitCode = code === undefined ? undefined : Number(code) >>> 0
-  return { atMs: Number(time) || 0, unique, version, suffix, exitCode, ranMs: Number(seconds) * SECOND }
+  return {
+    atMs: Number(time) || 0,
+    unique,
+    version,
+    suffix,
+    exitCode,
+    ranMs: Number(seconds) * SECOND
+  }
 }
 
 function hasEnded(store: VersionStore, name: string): boolean {

@@ -239,9 +239,14 @@ export class Session extends Resource implements OnlineSession {
       decision.conditions.some((condition) => condition.id === wanted && condition.ok === true)
     const isOpen = rules?.isIntermittent === true && isMet('gate')
     this.#isClaiming =
-      isOpen && rules.isHotfix && input.self.shortLived === true && isMet('place') && !isMet('jitter')
+      isOpen &&
+      rules.isHotfix &&
+      input.self.shortLived === true &&
+      isMet('place') &&
+      !isMet('jitter')
     // The node takes a release for downloaded as soon as the rollout allows that.
-    const isWanted = isOpen && id !== null && input.node.staged !== null && equal(input.node.staged, id)
+    const isWanted =
+      isOpen && id !== null && input.node.staged !== null && equal(input.node.staged, id)
     const isHere = [state.prefetched, state.suspect?.version.id].includes(release?.id)
     this.upcoming = isWanted && !isHere ? release : null
   }

@@ -112,19 +112,19 @@ export const streakMax = 3
 const numberedPreRelease = /^[\d.]+-\d+$/
 
 const versionFormat = json.object<StoredVersion>({
-    id: ['id', json.id],
-    label: ['label', json.string],
-    confirmedMs: ['confirmedMs', json.nullable(json.number)],
-    notes: ['notes', json.optional(json.string)],
-    passedOver: ['passedOver', passedOverFormat],
-    channel: ['channel', json.optional(json.string)],
-    hasRun: ['hasRun', json.optional(json.boolean)],
-    isRetry: ['isRetry', json.optional(json.boolean)],
-    interruptions: ['interruptions', json.optional(json.count)],
-    isReturnBarred: ['isReturnBarred', json.optional(json.boolean)],
-    awaitsSoleStart: ['awaitsSoleStart', json.optional(json.boolean)],
-    hasSameFiles: ['hasSameFiles', json.optional(json.boolean)],
-    excusedUntilMs: ['excusedUntilMs', json.optional(json.number)]
+  id: ['id', json.id],
+  label: ['label', json.string],
+  confirmedMs: ['confirmedMs', json.nullable(json.number)],
+  notes: ['notes', json.optional(json.string)],
+  passedOver: ['passedOver', passedOverFormat],
+  channel: ['channel', json.optional(json.string)],
+  hasRun: ['hasRun', json.optional(json.boolean)],
+  isRetry: ['isRetry', json.optional(json.boolean)],
+  interruptions: ['interruptions', json.optional(json.count)],
+  isReturnBarred: ['isReturnBarred', json.optional(json.boolean)],
+  awaitsSoleStart: ['awaitsSoleStart', json.optional(json.boolean)],
+  hasSameFiles: ['hasSameFiles', json.optional(json.boolean)],
+  excusedUntilMs: ['excusedUntilMs', json.optional(json.number)]
 })
 const version = json.nullable(versionFormat)
 const suspectFormat = json.struct({ version: versionFormat, provenMs: json.number })
@@ -263,7 +263,9 @@ function judgeEnd(before: UpdaterState, end: RunEnd, { isDetached, atMs }: RunFa
     return isTrial ? afterInterruption(vanished, isDetached) : { state: vanished, failure: null }
   }
   // A detached program often exits before it gets to `confirm`.
-  const isExcused = isDetached ? end !== 'crash' && end !== 'unconfirmed' : end === 'ok' || end === 'unread'
+  const isExcused = isDetached
+    ? end !== 'crash' && end !== 'unconfirmed'
+    : end === 'ok' || end === 'unread'
   if (isTrial && !isExcused) return { state, failure }
   if (end === 'ok' || end === 'unread' || isQuit) {
     const hasWorked = !isTrial || (isDetached && end === 'ok')

@@ -179,7 +179,8 @@ async function propose(
     const request = {
       ...settings,
       ...content,
-      counted: settings.nodes === null ? await countChannel(operation, peers, settings.channel) : null,
+      counted:
+        settings.nodes === null ? await countChannel(operation, peers, settings.channel) : null,
       defaultKind: 'code' as const,
       blocked: findBlockedRollout(peers, settings.channel)
     }

@@ -14,7 +14,7 @@ import { draftRelease } from '../operations/propose.ts'
 import { planRollback } from '../operations/rollback.ts'
 import { findBlockedRollout } from '../operations/settle-clash.ts'
 import { findControlledRelease } from '../release/find-named.ts'
-import { recentNodes, syncFleet } from '../release/sync-fleet.ts'
+import { onlineNodes, syncFleet } from '../release/sync-fleet.ts'
 import { abortWithoutRollback } from '../review/one-way.ts'
 import { sessionOptions, type Home } from './home.ts'
 import { releaseSettings } from './settings.ts'
@@ -44,7 +44,14 @@ export async function readStatus(home: Home): Promise<FleetStatus> {
       rollouts: rollouts.map(({ release: id, outlook, inService, ...rollout }) => {
         const { channel, label, state, summary, nodes, running, failures } = rollout
         return {
-          id, channel, label, state, summary, nodes, running, failures,
+          id,
+          channel,
+          label,
+          state,
+          summary,
+          nodes,
+          running,
+          failures,
           inService: inService?.release ?? null,
           needsPerson: outlook?.needsPerson === true,
           outlook: outlook?.text ?? null
@@ -83,7 +90,8 @@ export async function abort(
 async function control(home: Home, name: string, request: ControlRequest): Promise<SigningRequest> {
   const { operation } = home
   const { action } = request
-  if (typeof name !== 'string') throw new OtaError('USAGE', `${action} needs a release's label or id`)
+  if (typeof name !== 'string')
+    throw new OtaError('USAGE', `${action} needs a release's label or id`)
   const options = await sessionOptions(home)
   return await withObserver(operation, options, async ({ peer, sync, syncHome }) => {
     const need = { subject: 'releases', needsFleet: action === 'widen' } as const
@@ -120,16 +128,21 @@ export async function rollback(
       operation.out.note(planned.text)
       return null
     }
-    const online = recentNodes(session, given.channel).filter(({ state }) => state !== 'offline')
+    const online = onlineNodes(session, given.channel)
     const content = await planned.prepare()
-    const { draft, release } = await draftRelease(operation, publisher, session.authority.trustState, {
-      ...planned.settings,
-      ...content,
-      counted: planned.count,
-      defaultKind: 'code',
-      blocked: findBlockedRollout(session, given.channel),
-      isFleetFailing: isFleetFailing(online)
-    })
+    const { draft, release } = await draftRelease(
+      operation,
+      publisher,
+      session.authority.trustState,
+      {
+        ...planned.settings,
+        ...content,
+        counted: planned.count,
+        defaultKind: 'code',
+        blocked: findBlockedRollout(session, given.channel),
+        isFleetFailing: isFleetFailing(online)
+      }
+    )
     const { channel, seq, label } = release
     return { ...toRequest(draft), channel, seq, label }
   })

@@ -80,8 +80,10 @@ export interface ProposeOptions {
   readonly force?: boolean
 }
 
-export interface RollbackOptions
-  extends Pick<ProposeOptions, 'channel' | 'plan' | 'nodes' | 'label' | 'notes' | 'floor'> {
+export interface RollbackOptions extends Pick<
+  ProposeOptions,
+  'channel' | 'plan' | 'nodes' | 'label' | 'notes' | 'floor'
+> {
   /** The release to return to. Default: the one that was in service before. */
   readonly to?: string
   /** Accepts a release that has failed, or that cannot take over the app's state. */

@@ -122,7 +122,9 @@ export function mergeNodes(
       channel,
       seenMs,
       ...(group && { group }),
-      ...(status.report.kind === 'library' && { program: entry.program ?? { firstSeenMs: seenMs } }),
+      ...(status.report.kind === 'library' && {
+        program: entry.program ?? { firstSeenMs: seenMs }
+      }),
       ...((isAlone === true || entry.isAlone === true) && { isAlone }),
       ...(hasInvite !== undefined && { hasInvite })
     })

@@ -25,7 +25,7 @@ import {
   whyRollbackIsStaged,
   type ReleaseHistory
 } from '../release/select.ts'
-import { countChannel, recentNodes } from '../release/sync-fleet.ts'
+import { countChannel, onlineNodes } from '../release/sync-fleet.ts'
 import { namesOn, type KnownFleet } from '../review/one-way.ts'
 import { replacedOtaJson, type ChannelSettings } from './channel-defaults.ts'
 import type { ReleaseContent } from './propose.ts'
@@ -120,7 +120,7 @@ function hasReturned(session: PeerSession, target: KnownRelease): boolean {
   const later = admittedReleases(trustState, channel).filter(
     ({ body }) => compareOrder(body, target.body) > 0
   )
-  const nodes = recentNodes(session, channel).filter(({ state }) => state !== 'offline')
+  const nodes = onlineNodes(session, channel)
   return (
     later.every(({ id }) => refusals(trustState, id).aborted.length > 0) &&
     nodes.length > 0 &&

@@ -88,6 +88,10 @@ export function recentNodes(
   return [...rows.values()].filter((node) => node.channel === channel && node.ageMs < RECENT_MS)
 }
 
+export function onlineNodes(session: PeerSession, channel: string): readonly NodeRow[] {
+  return recentNodes(session, channel).filter(({ state }) => state !== 'offline')
+}
+
 /** As `countInstallations`. Waits for the programs that are online to answer. */
 async function countPrograms(
   signal: AbortSignal,

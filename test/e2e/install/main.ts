@@ -1,7 +1,7 @@
 // Installs the package without the lockfile, by each method and on each Node, and uses it.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { namesFlag, readFlags } from '../../support/flags.ts'
@@ -35,7 +35,10 @@ async function install(
     // As the guide says, for npm 12.
     await mkdir(folder, { recursive: true })
     if (isGit) await writeFile(join(folder, '.npmrc'), 'allow-git=root\n')
-    return await installInProject(folder, [source], node)
+    const bin = await installInProject(folder, [source], node)
+    const manifest = readFileSync(join(bin, '../upswell/package.json'), 'utf8')
+    assert.ok(isGit || !manifest.includes('"prepare"'), 'the tarball has an install script')
+    return bin
   }
   const file = isGit
     ? `./${await npm(folder, ['pack', '--silent', '--allow-git=all', source], node)}`

@@ -85,7 +85,7 @@ export const updaterMutants: Readonly<Record<string, Mutant>> = {
     edits: [
       [
         `${updater}/runs.js`,
-        'result.failure === null ? result.state',
+        'failure === null ? afterExit(after, end, facts)',
         'true ? { ...state, starts: 0 }'
       ]
     ],

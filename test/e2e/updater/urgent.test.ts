@@ -3,7 +3,7 @@
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { asHotfix } from '../../../lib/core/rollout/plan/immediate-plan.ts'
+import { asHotfix, withoutStages } from '../../../lib/core/rollout/plan/immediate-plan.ts'
 import { OnlineUsers, playUrgent } from '../../support/histories/updaters/urgent.ts'
 
 const options = { timeout: 10 * MINUTE }
@@ -70,4 +70,19 @@ test('an outage that ends every version does not fail the release', options, asy
   const majors = user.started.map(({ label }) => label.at(-1)).join('')
   t.ok(/^122212+$/.test(majors), majors)
   t.alike([users.hasFailure(fix), users.hub.phaseOf(fix)], [false, 'completed'])
+})
+
+test('a user who has gone back is not asked to restart for the rollback', options, async (t) => {
+  const users = await OnlineUsers.create({ seed: 5, isOpen: true, size: 1 })
+  const { hub } = users
+  const user = users.members[0]!
+  user.isActive = true
+  const bad = await hub.release('throws at start', asHotfix(users.plan))
+  await users.pass(2 * MINUTE, () => users.hasFailure(bad))
+  const fields = { supersedes: bad.id, copyOf: hub.versions[0]! }
+  const back = await hub.release('good', withoutStages(users.plan), fields)
+  await users.pass(2 * MINUTE)
+  t.alike([user.offers, user.updater.next, user.updater.notices()], [[bad.label], null, {}])
+  void user.updater.restart()
+  t.ok(await users.pass(MINUTE, () => user.runs === back), 'a later start has its label')
 })

@@ -207,9 +207,9 @@ export async function runSnippets(
   const project = installedProject(t)
   // Examples of `upswell/app` are fragments of a program that a node runs.
   const all = codeBlocks(pages).filter((text) => /from 'upswell(?!\/app')/.test(text))
-  // The chat needs several instances, and one launcher needs Bare. Both have tests of their own.
+  // The chat needs several instances, and two launchers need Bare or an executable. They have tests of their own.
   const snippets = new Set(
-    all.filter((text) => text !== chatExample() && !text.includes('import.meta.asset'))
+    all.filter((text) => text !== chatExample() && !/import\.meta\.asset|execPath/.test(text))
   )
   const runs = [...snippets].map(async (snippet, i) => {
     await runnerFor(snippet)(t, join(project, `snippet-${i}`), snippet)

@@ -57,6 +57,8 @@ export const slowFiles: readonly string[] = [
   'test/e2e/host/launcher/socket-handover.test.ts',
   'test/integration/library/updater/pause.test.ts',
   'test/integration/library/updater/processes.test.ts',
+  'test/integration/library/updater/restart.test.ts',
+  'test/integration/library/single-executable.test.ts',
   'test/integration/library/updater/second-start.test.ts',
   'test/integration/library/updater/signals.test.ts',
   // histories/network-kinds, rollout/follower-histories and rollout/returning-node.

@@ -123,7 +123,10 @@ async function control(
   const stop = wanted === 'abort' || wanted === 'pause' ? wanted : null
   const asked = { ...syncBeforeDecision(context, 'releases'), needsFleet: stop === null }
   const found = await withSyncedView(context, home, asked, async (view) => ({
-    release: await findControlledRelease(context, home, view, { name: context.args[0] ?? '', action: wanted }),
+    release: await findControlledRelease(context, home, view, {
+      name: context.args[0] ?? '',
+      action: wanted
+    }),
     pool: view.peer.pool,
     statuses: view.peer.gossip?.names.list() ?? [],
     sync: view.result

@@ -4,7 +4,11 @@ import { draftFromStatement } from '../../../publisher/drafts/request.ts'
 import { refuseForeignBinary } from '../../../publisher/guards/foreign-binary.ts'
 import { checkChannel } from '../../../publisher/operations/channel-defaults.ts'
 import { publishedContent } from '../../../publisher/operations/published-trees.ts'
-import { planRollback, refuseObjection, syncHistory } from '../../../publisher/operations/rollback.ts'
+import {
+  planRollback,
+  refuseObjection,
+  syncHistory
+} from '../../../publisher/operations/rollback.ts'
 import { releaseName, selectPromotion } from '../../../publisher/release/select.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import {
@@ -60,7 +64,11 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       'USAGE',
       'rollback always ends the current release: omit --fixes and --supersedes'
     )
-  const request = { settings: given, to: flags.text('to') ?? args[0] ?? null, again: flags.has('again') }
+  const request = {
+    settings: given,
+    to: flags.text('to') ?? args[0] ?? null,
+    again: flags.has('again')
+  }
   return await publishRelease(context, publisher, 'rollback', async (session) => {
     const planned = await planRollback(context, session, request)
     if (planned.tag === 'due') return await draftCandidate(context, session, planned)

@@ -48,7 +48,12 @@ import { likelyBlocking } from '../../../publisher/release/queue.ts'
 import { countOlderNodes } from '../../../publisher/fleet/node-versions.ts'
 import { restoreCores } from '../../../publisher/operations/published-trees.ts'
 import { releaseName, selectUnfinished } from '../../../publisher/release/select.ts'
-import { syncFleet, recentNodes, countChannel } from '../../../publisher/release/sync-fleet.ts'
+import {
+  syncFleet,
+  recentNodes,
+  onlineNodes,
+  countChannel
+} from '../../../publisher/release/sync-fleet.ts'
 import {
   labelledReleases,
   resolveReleaseArgument
@@ -84,7 +89,6 @@ import { keepReaderKey, openReaderKey } from '../open-reader.ts'
 import { tallyData } from '../output/tally.ts'
 import type { ChannelCount } from '../../../publisher/members/fleet-size.ts'
 import type { OwnBuild } from '../../../publisher/review/review.ts'
-import type { NodeRow } from '../../../publisher/fleet/types.ts'
 import { countFollowers } from '../../../publisher/fleet/follower-count.ts'
 import { showReview } from '../review/show-review.ts'
 import { expectsFailureReports } from './first-failure.ts'
@@ -344,10 +348,6 @@ export async function draftCandidate(
   const pending = { draft, fingerprint, request: null }
   if (!context.dryRun) await savePending(publisher, pending)
   return pending
-}
-
-export function onlineNodes(session: PeerSession, channel: string): readonly NodeRow[] {
-  return recentNodes(session, channel).filter(({ state }) => state !== 'offline')
 }
 
 /** False if the settings end a rollout, set a floor or accept a finding, and `published` does not. */

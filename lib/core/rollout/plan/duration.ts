@@ -35,7 +35,9 @@ export function stepDurationsMs(policy: Policy, fleet: Fleet): readonly number[]
   const rules = planRules(policy)
   if (rules.isIntermittent) {
     return plan.stages.map(({ bakeMs, population }, i, { length }) => {
-      if (rules.isImmediate) return i === length - 1 ? 2 * betweenRunsMs : 0
+      // A check and a start, and before those the first pass of a hotfix.
+      const runs = rules.isHotfix ? 3 : 2
+      if (rules.isImmediate) return i === length - 1 ? runs * betweenRunsMs : 0
       return (population === 1 ? 0 : bakeMs) + (i === length - 1 ? betweenRunsMs : 0)
     })
   }

@@ -245,7 +245,7 @@ export async function loadSyscalls(): Promise<Syscalls | null> {
 }
 
 async function bindSyscalls(): Promise<Syscalls> {
-  const { default: koffi } = await import('koffi')
+  const koffi = (await import('../../system/koffi.ts')).loadKoffi()
   const libc = koffi.load(null)
   const program = koffi.struct({ length: 'uint16_t', steps: 'void *' })
   const socket = libc.func('socket', 'int', ['int', 'int', 'int'])

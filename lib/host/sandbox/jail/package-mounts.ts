@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Mount } from './job.ts'
-import { isAccessible } from '../../system/files.ts'
+import { koffiPackage } from '../../system/koffi.ts'
 
 /** Where this package is mounted in a jail. */
 export const packageMountPoint = '/.upswell'
@@ -29,13 +29,9 @@ export async function packageMounts(scratch: string): Promise<readonly Mount[]> 
     { path: libFolder, at: `${packageMountPoint}/lib` },
     { path: manifest, at: `${packageMountPoint}/package.json` }
   ]
-  const koffi = await packageFolder('koffi')
+  const koffi = await packageFolder(koffiPackage)
   if (koffi === null) return mounts
-  mounts.push({ path: koffi, at: `${packageMountPoint}/node_modules/koffi` })
-  const built = join(dirname(koffi), '@koromix')
-  if (await isAccessible(built))
-    mounts.push({ path: built, at: `${packageMountPoint}/node_modules/@koromix` })
-  return mounts
+  return [...mounts, { path: koffi, at: `${packageMountPoint}/node_modules/${koffiPackage}` }]
 }
 
 /** Null where it is not installed. */

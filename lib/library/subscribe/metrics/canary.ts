@@ -29,7 +29,9 @@ export interface Versions {
   readonly isRollback: boolean
   /** Whether a run of it has ended well, and how the last runs ended if they did not. */
   readonly hasRun?: boolean | undefined
-  readonly streak?: { readonly crashes: number; readonly isUnexplained?: boolean | undefined } | undefined
+  readonly streak?:
+    | { readonly crashes: number; readonly isUnexplained?: boolean | undefined }
+    | undefined
 }
 
 interface CanaryInput extends Pick<Installation, 'precedent'> {

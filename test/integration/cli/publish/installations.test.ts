@@ -1,7 +1,8 @@
-// What a publisher signs for programs that are rarely online.
+// What a publisher signs for programs that update themselves.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
+import { DAY } from '../../../../lib/core/base/units.ts'
 import { isIntermittent } from '../../../../lib/core/records/authority/pace-extension.ts'
 import { reportersOf } from '../../../../lib/core/records/authority/reporters-extension.ts'
 import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
@@ -16,8 +17,8 @@ import {
 
 useFastKeyDerivation()
 
-/** A home with a first release, which has seen one installation once. */
-async function publisherOfProgram(t: TestContext) {
+/** A home with a first release, which has seen one installation, online for days. */
+async function publisherOfProgram(t: TestContext, { isSeen = true, isMember = true } = {}) {
   const folder = await t.tmp()
   const signers = new InProcessSigners(folder)
   await signers.must('a', 'init', '--name', 'demo', '--solo', ...loopback)
@@ -26,12 +27,12 @@ async function publisherOfProgram(t: TestContext) {
   const node = {
     key,
     names: [],
-    slots: [{ invite: key, slot: 0 }],
+    slots: isMember ? [{ invite: key, slot: 0 }] : [],
     channel: 'stable',
-    program: { firstSeenMs: seenMs },
+    program: { firstSeenMs: seenMs - 5 * DAY },
     seenMs
   }
-  writeFileSync(join(home, 'nodes.json'), JSON.stringify({ v: 1, nodes: [node] }))
+  writeFileSync(join(home, 'nodes.json'), JSON.stringify({ v: 1, nodes: isSeen ? [node] : [] }))
   const run = async (...args: string[]) => {
     const { exit, stdout, stderr } = await signers.run('a', ...args, '--alone', '-y')
     t.is(exit, 0, exit === 0 ? args[0] : stderr)
@@ -61,5 +62,20 @@ test('a rollback keeps the plan for installations, even if no peer can be asked'
   const { run, publish } = await publisherOfProgram(t)
   await publish('2')
   const { body } = await run('rollback')
-  t.alike([body.label, isIntermittent(body.policy)], ['1', true])
+  t.alike([body.label, body.notes, isIntermittent(body.policy)], ['1', 'Rollback of 2 to 1', true])
+})
+
+test('the plan is kept without a known tester, and follows users without an invite', async (t) => {
+  const [unseen, followed] = [
+    await publisherOfProgram(t, { isSeen: false }),
+    await publisherOfProgram(t, { isMember: false })
+  ]
+  const releases = [
+    await unseen.publish('2'),
+    await unseen.publish('3', '--plan', 'intermittent'),
+    await unseen.publish('4', '--now'),
+    await followed.publish('2')
+  ]
+  const plans = releases.map(({ body }) => isIntermittent(body.policy))
+  t.alike(plans, [false, true, true, true])
 })

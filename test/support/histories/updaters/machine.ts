@@ -203,6 +203,7 @@ export class SimulatedProcess {
 
 class SimulatedStore extends VersionStore {
   readonly #locks: Kernel['locks']
+  #isKilled = false
 
   constructor(disk: Disk, network: string, { locks }: Kernel) {
     super(disk, noop, '/simulated/updates', network)
@@ -224,6 +225,7 @@ class SimulatedStore extends VersionStore {
   }
 
   releaseAll(): void {
+    this.#isKilled = true
     for (const lock of this.#locks) if (lock.holder === this) this.#locks.delete(lock)
   }
 
@@ -233,7 +235,8 @@ class SimulatedStore extends VersionStore {
 
   #take(path: string): FileLock {
     const lock = { path, holder: this }
-    this.#locks.add(lock)
+    // Background work that was under way at the kill may still ask for one.
+    if (!this.#isKilled) this.#locks.add(lock)
     return { close: () => void this.#locks.delete(lock) }
   }
 }

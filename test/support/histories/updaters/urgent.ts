@@ -110,8 +110,18 @@ export class OnlineUsers {
     this.followers = users(isOpen ? 0 : followers, size)
   }
 
-  static async create(options: { seed: number; isOpen: boolean; size: number; followers?: number }) {
-    const users = new OnlineUsers(options.seed, options.isOpen, options.size, options.followers ?? 0)
+  static async create(options: {
+    seed: number
+    isOpen: boolean
+    size: number
+    followers?: number
+  }) {
+    const users = new OnlineUsers(
+      options.seed,
+      options.isOpen,
+      options.size,
+      options.followers ?? 0
+    )
     await users.hub.boot()
     await users.hub.release('good', compilePlan('auto', { nodes: 1 }))
     for (const user of users.all) await user.start()

@@ -112,7 +112,9 @@ test('the outlook gives the cause of a halt or a stall, and the summary repeats 
     'stalled'
   )
   t.ok(
-    observe({ nodes: [makeRow('a', { member: false })] }).outlook?.text.endsWith('no node has an invite')
+    observe({ nodes: [makeRow('a', { member: false })] }).outlook?.text.endsWith(
+      'no node has an invite'
+    )
   )
   t.is(describe({ outcome: 'aborted', peers: 0 }), 'v2 was aborted by its signers.')
 })
