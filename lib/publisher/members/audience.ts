@@ -1,5 +1,5 @@
 /** Tells whether a channel serves programs that update themselves, and how many. */
-import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
+import { planRules } from '../../core/evidence/modes.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { isRevoked } from './find-node.ts'
@@ -24,7 +24,7 @@ export function countInstallations(
   if (onChannel.some((node) => isMember(node) && node.program === undefined)) return null
   // The author's own installation may be the only tester, and may not have run lately.
   const last = admittedReleases(trustState, channel)[0]?.body.policy
-  if (last !== undefined && isIntermittent(last)) return last.plan.nodes
+  if (last !== undefined && planRules(last).isIntermittent) return last.plan.nodes
   return areMostPrograms(seen) ? 1 : null
 }
 
