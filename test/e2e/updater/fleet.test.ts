@@ -29,7 +29,7 @@ test('one check is enough to take a turn under the default plan', socketTimeout,
   await publishVersion(publisher, 2, null, compilePlan('small', { nodes: 3 }))
   const { status, reason } = await ask('follower')
   t.is(status, 'not-your-turn')
-  t.ok(reason.startsWith('no member can report'), reason)
+  t.ok(reason.includes('yet to be tested'), reason)
   t.ok(events.includes('subscribe.no-reporters'))
 
   const invite = publisher.invite()
@@ -50,7 +50,7 @@ test('a follower gives known members time to enter the census', socketTimeout, a
   await publishVersion(publisher, 2, null, compilePlan('small', { nodes: 3 }))
   const { status, reason } = await check({ ...appOptions(publisher), version: '1.0.1' })
   t.is(status, 'not-your-turn')
-  t.absent(reason.startsWith('no member can report'), reason)
+  t.absent(reason.includes('yet to be tested'), reason)
 })
 
 for (const membership of ['open', 'enrolled'] as const) {
