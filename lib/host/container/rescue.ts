@@ -5,7 +5,7 @@ import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { OtaError } from '../../core/base/errors.ts'
-import { SECOND } from '../../core/base/units.ts'
+import { MIB, SECOND } from '../../core/base/units.ts'
 import { loadLockAddon } from '../system/addons.ts'
 import {
   isScratch,
@@ -19,10 +19,11 @@ import { isAccessible, unlessGone, unlessUnreadable, withFileSync } from '../sys
 import { isSystemError } from '../system/system-errors.ts'
 import { helperEnv } from './helper.ts'
 import { metacopy, writableFolder, type ContainerName } from './job.ts'
-import { bytesOf, rescuedBytesMax, surplusRescues, type RescuedSizes } from './rescue-limit.ts'
 
 /** A file beside the writable layer of an app's container. It names the release, and dates the start. */
 const startMark = 'release'
+const rescuesMax = 8
+const rescuedBytesMax = 1024 * MIB
 /** Only the newest rescues are read, so that a container's stop takes no longer as they add up. */
 const rescuesReadMax = 64
 /** An entrypoint writes the configuration in `/etc` within this time, and again at each start. */
@@ -198,6 +199,38 @@ async function measure(rescues: readonly Layer[]) {
     measured.push({ ...rescue, sizes: isRead ? sizes : sizes.set(rescue.upper, 0) })
   }
   return measured
+}
+
+/** The bytes of each path in a rescue. */
+type RescuedSizes = ReadonlyMap<string, number>
+
+/**
+ * The oldest of `rescues` that must go to keep the limits. A rescue stays if it has the newest or the
+ * largest copy of a path: an app that has lost its files and keeps restarting must not displace them.
+ */
+export function surplusRescues<T extends { readonly sizes: RescuedSizes }>(
+  rescues: readonly T[]
+): readonly T[] {
+  const [newest, largest] = [new Map<string, T>(), new Map<string, T>()]
+  for (const rescue of rescues) {
+    for (const [path, bytes] of rescue.sizes) {
+      newest.set(path, rescue)
+      if (bytes > (largest.get(path)?.sizes.get(path) ?? -1)) largest.set(path, rescue)
+    }
+  }
+  const needed = new Set([...newest.values(), ...largest.values()])
+  const surplus: T[] = []
+  let bytes = bytesOf(rescues)
+  for (const rescue of rescues.filter((one) => !needed.has(one))) {
+    if (rescues.length - surplus.length <= rescuesMax && bytes <= rescuedBytesMax) break
+    surplus.push(rescue)
+    bytes -= bytesOf([rescue])
+  }
+  return surplus
+}
+
+function bytesOf(rescues: readonly { readonly sizes: RescuedSizes }[]): number {
+  return rescues.flatMap(({ sizes }) => [...sizes.values()]).reduce((sum, size) => sum + size, 0)
 }
 
 /** A container can replace any folder with a link that leads out of its layer. */

@@ -18,8 +18,12 @@ import {
   execErrno
 } from '../sandbox/privileges/drop.ts'
 import { noLimits, type ConfinementSupport } from '../sandbox/privileges/limits.ts'
-import { isDiskMissing, readDiskRecord } from '../system/persist-disk.ts'
-import { isLiveReplaced, lacksMovedState } from '../system/state-folder.ts'
+import {
+  isLiveReplaced,
+  lacksMovedState,
+  isDiskMissing,
+  readDiskRecord
+} from '../system/persist-disk.ts'
 import { newProcessTag } from '../system/process-tag.ts'
 import { isSystemError } from '../system/system-errors.ts'
 import type { ContainerOrder, LaunchConfig, SpawnOrder } from './types.ts'

@@ -1,10 +1,12 @@
 /**
- * `persist/` may be on a disk of its own. Without that disk, it is an empty folder or a broken link,
- * on which an app would start anew. The launcher shares this file, so it uses no package.
+ * Whether the app's data is in place. `persist/` may be on a disk of its own, and without that disk it
+ * is an empty folder or a broken link, on which an app would start anew. An operator can also replace
+ * `state/live`, or link a generation to another disk. The launcher shares this file, so it uses no package.
  */
+import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
-import { dirname, join, sep } from 'node:path'
-import { readOrNull, unlessGone } from './files.ts'
+import { dirname, join, resolve, sep } from 'node:path'
+import { readOrNull, unlessGone, unlessUnreadable } from './files.ts'
 import { readProc } from './proc.ts'
 import { isSystemError } from './system-errors.ts'
 
@@ -88,4 +90,48 @@ async function lacksData(home: string, { sample }: DiskRecord): Promise<boolean>
     bytes += weight * size
   }
   return files > 0 && bytes >= 0
+}
+
+export const generationName = /^\d{1,10}-\d{1,15}$/
+
+/** Whether `value` is the name of a generation, `<schema>-<n>`. */
+export function isGen(value: unknown): value is string {
+  return typeof value === 'string' && generationName.test(value)
+}
+
+/** The target of a link, as an absolute path; null for anything else. */
+export function linkTarget(path: string): string | null {
+  return unlessUnreadable(() => resolve(dirname(path), readlinkSync(path)))
+}
+
+/** Null if the path leads nowhere. */
+export function realPath(path: string): string | null {
+  return unlessUnreadable(() => realpathSync(path))
+}
+
+/** Whether `live` in the folder `state` is the operator's, and does not lead to the data of `gen`. */
+export function isLiveReplaced(state: string, gen: string): boolean {
+  const live = join(state, 'live')
+  if (unlessUnreadable(() => lstatSync(live)) === null) return false
+  const real = realPath(live)
+  if (real !== null && real === realPath(join(state, gen))) return false
+  return !isGen(unlessUnreadable(() => readlinkSync(live)))
+}
+
+/** Exists once the folder that a generation links to has had data. */
+export function movedMark(state: string, gen: string): string {
+  return join(state, `${gen}.moved`)
+}
+
+/** Whether a generation links to a folder that is gone or has lost its data, as without its disk. */
+export function lacksMovedState(state: string, gen: string): boolean {
+  const target = linkTarget(join(state, gen))
+  if (target === null) return false
+  return realPath(target) === null || (existsSync(movedMark(state, gen)) && isBare(target))
+}
+
+/** Whether a folder is as empty as a mount point or a new disk. */
+export function isBare(folder: string): boolean {
+  const names = unlessUnreadable(() => readdirSync(folder))
+  return names?.every((name) => name === 'lost+found') === true
 }

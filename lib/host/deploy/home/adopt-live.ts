@@ -12,7 +12,7 @@ import {
   linkTarget,
   movedMark,
   realPath
-} from '../../system/state-folder.ts'
+} from '../../system/persist-disk.ts'
 import { unusedPath } from '../trees/rescue.ts'
 import type { HomeContext } from '../spec/installation.ts'
 import { applyOwnership, copiesOnDisk } from './ownership.ts'

@@ -1,6 +1,6 @@
 import { fromText, toText, type Bytes } from '../../../core/base/bytes.ts'
 import * as json from '../../../core/records/json-format.ts'
-import { generationName } from '../../system/state-folder.ts'
+import { generationName } from '../../system/persist-disk.ts'
 
 const metaFormat = json.struct(
   {

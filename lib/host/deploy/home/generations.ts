@@ -7,7 +7,7 @@ import { genNumber } from '../../../core/cutover/choose-pointer.ts'
 import type { Pointer } from '../../../core/records/current-pointer.ts'
 import { checkPathIsSafe, chownFolder } from '../../sandbox/privileges/safe-folders.ts'
 import type { AppUser } from '../../sandbox/privileges/app-user.ts'
-import { isGen, isLiveReplaced, linkTarget, movedMark } from '../../system/state-folder.ts'
+import { isGen, isLiveReplaced, linkTarget, movedMark } from '../../system/persist-disk.ts'
 import { decodeMeta, encodeMeta, type GenMeta } from './generation-meta.ts'
 import { removeState, sealTree, type Owner } from './walk.ts'
 

@@ -8,7 +8,7 @@ import { inBackground, type Closable } from '../../../core/base/resource.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { nullIfMissing } from '../../system/disk.ts'
 import { errnoOf } from '../../system/system-errors.ts'
-import { isGen } from '../../system/state-folder.ts'
+import { isGen } from '../../system/persist-disk.ts'
 import { isInAny, isSameFile, walkState, type StateEntry, type Owner } from './walk.ts'
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants

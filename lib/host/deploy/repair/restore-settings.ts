@@ -6,7 +6,7 @@ import { decodeParams, encodeParams } from '../../../core/records/ota-json/param
 import { readSignedParams, writeParams } from '../spec/params.ts'
 import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
 import type { Home } from '../home/home.ts'
-import { isGen } from '../../system/state-folder.ts'
+import { isGen } from '../../system/persist-disk.ts'
 import { setAside } from './set-aside.ts'
 
 /** Null if reading fails for any reason but a newer format. */

@@ -13,13 +13,13 @@ import type { CutoverState, SlotName } from '../../../core/cutover/state.ts'
 import type { LauncherView } from '../../launcher/types.ts'
 import { unlessGone } from '../../system/files.ts'
 import {
+  isLiveReplaced,
   diskRecordPath,
   isDiskMissing,
   persistMount,
   readDiskRecord,
   type DiskRecord
 } from '../../system/persist-disk.ts'
-import { isLiveReplaced } from '../../system/state-folder.ts'
 import { isSystemError, onDisk } from '../../system/system-errors.ts'
 import type { FailureStore } from '../diagnostics/failure-store.ts'
 import { adoptLive } from '../home/adopt-live.ts'

@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { MIB } from '../../../../lib/core/base/units.ts'
-import { surplusRescues } from '../../../../lib/host/container/rescue-limit.ts'
+import { surplusRescues } from '../../../../lib/host/container/rescue.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 
 test('the newest and the largest copy of every path outlast any number of restarts', (t) => {
