@@ -1,19 +1,19 @@
 /** Copies data while the app writes to it. It takes no lock, which could fail one of the app's requests. */
-import { constants } from 'node:fs'
-import * as fs from 'node:fs/promises'
+import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { OtaError } from '../../../core/base/errors.ts'
-import { withSqliteFiles } from '../../../core/records/ota-json/state-sections.ts'
 import { isScratch, listFiles } from '../../system/app-files.ts'
-import { unlessGone, withFile } from '../../system/files.ts'
+import { unlessUnreadable, withFileSync } from '../../system/files.ts'
 import { databaseOf } from '../../system/sqlite.ts'
+import { errnoOf } from '../../system/system-errors.ts'
 import { copiesOnDisk } from '../home/ownership.ts'
 import { isInAny } from '../home/walk.ts'
 import type { HomeContext } from '../spec/installation.ts'
 import { copyData, type CopyLimits } from './copy-data.ts'
 
-const { COPYFILE_EXCL, COPYFILE_FICLONE, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
-const readFlags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK
+const { COPYFILE_EXCL, COPYFILE_FICLONE, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = fs.constants
+const retryMs = 3
 /** Covers the change counter of an SQLite database, the salts of its WAL and the mark of a hot journal. */
 const headerBytes = 32
 const isSkipped = (path: string): boolean => isScratch(path) || path === `${copiesOnDisk}/`
@@ -30,21 +30,21 @@ interface Folders {
 
 /**
  * Like `copyData`, and then copies again what has changed, until the files are those of one moment and
- * each SQLite database is whole. Throws `HELD` if the time is up first.
+ * each SQLite database is whole. Throws `HELD` if that takes another `timeMs`.
  */
 export async function copyLiveData(
   source: string,
   target: string,
   { clock, disk, size, timeMs, shared }: LiveCopyOptions
 ): Promise<void> {
+  const from = fs.realpathSync(source)
+  let copied = await listStamps(from)
+  await copyData(from, target, { size, timeMs, mayChange: true })
+  const folders = { from, into: fs.realpathSync(target) }
   const endMs = clock.steadyMs() + timeMs
   const requireTime = (): void => {
     if (clock.steadyMs() > endMs) throw new OtaError('HELD', 'the app kept writing to it')
   }
-  const from = await fs.realpath(source)
-  let copied = await listStamps(from)
-  await copyData(from, target, { size, timeMs, mayChange: true })
-  const folders = { from, into: await fs.realpath(target) }
   const databases = new Set<string>()
   for (let passes = 0; ; passes++) {
     const now = await listStamps(from)
@@ -57,10 +57,15 @@ export async function copyLiveData(
     }
     if (files.length === 0) break
     if (passes > 0) requireTime()
-    for (const path of files) await copyAgain(folders, path)
+    for (const path of files) copyAgain(folders, path)
     copied = now
   }
-  for (const path of databases) while (!(await copyDatabase(folders, path))) requireTime()
+  for (const path of databases) {
+    while (!copyDatabase(folders, path)) {
+      requireTime()
+      await sleep(retryMs)
+    }
+  }
 }
 
 async function listStamps(folder: string): Promise<ReadonlyMap<string, string>> {
@@ -70,47 +75,52 @@ async function listStamps(folder: string): Promise<ReadonlyMap<string, string>> 
   return stamps
 }
 
-/** False if the copy may be torn. */
-async function copyDatabase(folders: Folders, path: string): Promise<boolean> {
+/** False if the copy may be torn. It blocks, so that it fits between two writes on a busy machine too. */
+function copyDatabase(folders: Folders, path: string): boolean {
   const source = join(folders.from, path)
-  const look = async () => ({
-    stamp: `${(await unlessGone(fs.lstat(source)))?.ctimeMs} ${await readHeader(source)}`,
-    wal: await readHeader(`${source}-wal`),
-    isCommitting: /[^0]/.test(await readHeader(`${source}-journal`))
+  const look = () => ({
+    stamp: `${fs.lstatSync(source, { throwIfNoEntry: false })?.ctimeMs} ${readHeader(source)}`,
+    wal: readHeader(`${source}-wal`),
+    isCommitting: /[^0]/.test(readHeader(`${source}-journal`))
   })
-  const before = await look()
+  const before = look()
   if (before.isCommitting) return false
-  await copyAgain(folders, path)
-  for (const one of withSqliteFiles(path).slice(1))
-    await fs.rm(join(folders.into, one), { force: true })
-  await copyAgain(folders, `${path}-wal`)
-  const after = await look()
+  copyAgain(folders, path)
+  copyAgain(folders, `${path}-wal`)
+  const after = look()
+  for (const ending of ['-shm', '-journal']) fs.rmSync(join(folders.into, path + ending), { force: true })
   // A checkpoint writes only pages that are in the WAL, until that starts over with other salts.
   return before.wal === after.wal && (before.wal !== '' || before.stamp === after.stamp)
 }
 
 /** In hexadecimal; empty for a missing file. */
-async function readHeader(path: string): Promise<string> {
-  const read = withFile(path, readFlags, async (file) => {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(headerBytes), { position: 0 })
-    return buffer.toString('hex', 0, bytesRead)
-  })
-  return (await unlessGone(read)) ?? ''
+function readHeader(path: string): string {
+  const buffer = Buffer.alloc(headerBytes)
+  const size = ifPresent(path, (fd) => fs.readSync(fd, buffer, { position: 0 }))
+  return buffer.toString('hex', 0, size ?? 0)
 }
 
 /** Makes one file of the copy equal to its source, which may be gone. */
-async function copyAgain({ from, into }: Folders, path: string): Promise<void> {
+function copyAgain({ from, into }: Folders, path: string): void {
   const target = join(into, path)
   // The copy has the app's links, through which the node must not write.
-  if ((await unlessGone(fs.realpath(dirname(target)))) !== dirname(target))
+  if (unlessUnreadable(() => fs.realpathSync(dirname(target))) !== dirname(target))
     throw new OtaError('HELD', 'the app kept changing its folders')
-  await fs.rm(target, { force: true, recursive: true })
-  const copy = withFile(join(from, path), readFlags, async (file) => {
-    const stats = await file.stat()
+  fs.rmSync(target, { force: true, recursive: true })
+  ifPresent(join(from, path), (fd) => {
+    const stats = fs.fstatSync(fd)
     if (!stats.isFile()) return
-    await fs.copyFile(`/proc/self/fd/${file.fd}`, target, COPYFILE_EXCL | COPYFILE_FICLONE)
-    if (process.getuid?.() === 0) await fs.chown(target, stats.uid, stats.gid)
-    await fs.utimes(target, stats.atime, stats.mtime)
+    fs.copyFileSync(`/proc/self/fd/${fd}`, target, COPYFILE_EXCL | COPYFILE_FICLONE)
+    if (process.getuid?.() === 0) fs.chownSync(target, stats.uid, stats.gid)
+    fs.utimesSync(target, stats.atime, stats.mtime)
   })
-  await unlessGone(copy)
+}
+
+function ifPresent<T>(path: string, use: (fd: number) => T): T | null {
+  try {
+    return withFileSync(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, use)
+  } catch (error) {
+    if (errnoOf(error) === 'ENOENT') return null
+    throw error
+  }
 }
