@@ -88,7 +88,8 @@ function copyDatabase(folders: Folders, path: string): boolean {
   copyAgain(folders, path)
   copyAgain(folders, `${path}-wal`)
   const after = look()
-  for (const ending of ['-shm', '-journal']) fs.rmSync(join(folders.into, path + ending), { force: true })
+  for (const ending of ['-shm', '-journal'])
+    fs.rmSync(join(folders.into, path + ending), { force: true })
   // A checkpoint writes only pages that are in the WAL, until that starts over with other salts.
   return before.wal === after.wal && (before.wal !== '' || before.stamp === after.stamp)
 }
