@@ -78,5 +78,6 @@ async function prepare(
   const reuse = current === null && options.bundled !== undefined ? [options.bundled] : []
   const others = [...artifacts].flatMap(([name, artifact]) => (name === id ? [] : [artifact]))
   const kept = [id, current?.id, staged?.id].flatMap((name) => artifacts.get(name ?? '') ?? [])
+  await store.rescue(store.path('versions', id))
   return { request: { signal, bases, reuse, others, overwrite: true }, kept }
 }

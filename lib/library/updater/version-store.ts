@@ -8,6 +8,7 @@ import { tryLockFile, type FileLock, waitForLock } from '../../host/system/file-
 import { folderOwner, type FolderOwner } from '../../host/system/folder-owner.ts'
 import { isBusyError } from '../../host/system/windows-disk.ts'
 import * as json from '../../core/records/json-format.ts'
+import { rescueWritten } from './rescue.ts'
 import { uniqueName } from './unique-name.ts'
 import { emptyState, stateFormat, withoutMissing, type UpdaterState } from './state.ts'
 
@@ -141,10 +142,24 @@ export class VersionStore {
     if (lock === null) return
     try {
       await this.locked(() => this.#discardUnused())
-      await this.#unlessInUse(this.disk.remove(this.path('versions', '.trash')))
+      await this.#unlessInUse(this.#emptyTrash())
     } finally {
       lock.close()
     }
+  }
+
+  /** Call it before the folder of a version is deleted or replaced. */
+  async rescue(folder: string): Promise<void> {
+    const name = `${basename(folder).slice(0, 8)}-${uniqueName()}`
+    await rescueWritten(this.disk, folder, this.path('rescued', name))
+  }
+
+  async #emptyTrash(): Promise<void> {
+    const trash = this.path('versions', '.trash')
+    // The name of a staging folder begins with a dot.
+    for (const name of await this.disk.list(trash))
+      if (!name.startsWith('.')) await this.rescue(join(trash, name))
+    await this.disk.remove(trash)
   }
 
   /** Only renames, so that the lock is held briefly and no version is ever half removed. */
@@ -160,7 +175,7 @@ export class VersionStore {
       for (const name of (await this.disk.list(this.path(folder))).toReversed()) {
         const id = versionEntry.exec(name)?.[1]
         if (id === undefined || kept.includes(name) || this.isHeld(id)) continue
-        const target = this.path('versions', '.trash', uniqueName())
+        const target = this.path('versions', '.trash', `${name.slice(0, 8)}-${uniqueName()}`)
         await this.disk.makeFolder(dirname(target))
         await this.#unlessInUse(this.disk.rename(this.path(folder, name), target))
       }
