@@ -20,7 +20,10 @@ test('removing an old version keeps what the app wrote into it, and nothing else
   lay(`.${'d'.repeat(52)}.partial`, { 'main.js': 0o444, half: 0o644 })
   await store.cleanUp()
   const rescued = fs.globSync('rescued/**/*.{js,db}', { cwd: folder })
-  t.alike(rescued.map((path) => fs.readFileSync(join(folder, path), 'utf8')), ['data/notes.db'])
+  t.alike(
+    rescued.map((path) => fs.readFileSync(join(folder, path), 'utf8')),
+    ['data/notes.db']
+  )
   t.is(fs.readdirSync(store.path('rescued')).length, 1)
   t.alike(fs.readdirSync(store.path('versions')), [])
 })

@@ -44,6 +44,7 @@ export async function adoptLive(
     return `${live} leads to ${target}, which is missing or empty, and the app starts once its disk is mounted or its data is restored; ${accept}`
   }
   const risk = target === null ? null : await findRisk(context, target)
+  home.gens.checkedTarget = risk === null ? target : null
   if (risk !== null) return `the app does not start, because ${live} was replaced, and ${risk}`
   if (target !== null && !isBare(target) && (await disk.stat(movedMark(folder, gen))) === null)
     await disk.writeDurable(movedMark(folder, gen), new Uint8Array())

@@ -23,6 +23,8 @@ export type GenDraft = Pick<GenMeta, 'schema' | 'class' | 'from' | 'op'>
  */
 export class Generations {
   readonly folder: string
+  /** The folder of a linked generation, once `adoptLive` has found it safe. */
+  checkedTarget: string | null = null
   /** Called before a migrated generation is removed. It may move the folder away. */
   onReplaced: ((gen: string) => Promise<void>) | null = null
   readonly #disk: Disk
@@ -52,9 +54,10 @@ export class Generations {
     return join(this.folder, `${gen}.meta`)
   }
 
-  /** Throws `NO_PERMISSION` if another user could tamper with the path. `adoptLive` checks a link. */
+  /** Throws `NO_PERMISSION` if another user could tamper with the path, or it is an unchecked link. */
   async check(gen: string | null = null): Promise<void> {
-    const path = gen === null || this.#isMoved(gen) ? this.folder : this.path(gen)
+    const isChecked = gen === null || this.path(gen) === this.checkedTarget
+    const path = isChecked ? this.folder : join(this.folder, gen)
     await checkPathIsSafe(dirname(this.folder), path, this.#user)
   }
 
