@@ -16,7 +16,7 @@ import type { Pair } from '../../../core/records/current-pointer.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { onDisk } from '../../system/system-errors.ts'
 import { copiesOnDisk } from '../home/ownership.ts'
-import { isRollbackPlan, type ReleaseFacts } from '../install/file-executor.ts'
+import type { ReleaseFacts } from '../install/file-executor.ts'
 import {
   copyData,
   inOwnFolder,
@@ -177,7 +177,9 @@ export class DataCopies {
   async #prepare(op: Upgrade): Promise<boolean> {
     const { release } = op.from
     const { policy, fixes = false } = this.#deps.release(op.release) ?? {}
-    const hasFailed = op.reason === 'baseline-bad' || fixes || isRollbackPlan(policy)
+    const rules = policy && planRules(policy)
+    const isRollback = rules?.isImmediate === true && !rules.isHotfix
+    const hasFailed = op.reason === 'baseline-bad' || fixes || isRollback
     await this.store.noteFailures(op.release, hasFailed ? release : null)
     await orNull(() => this.#deps.adoptFiles(op.release))
     const copies = await this.store.list()

@@ -22,7 +22,7 @@ import {
 } from '../../system/persist-disk.ts'
 import { isSystemError, onDisk } from '../../system/system-errors.ts'
 import type { FailureStore } from '../diagnostics/failure-store.ts'
-import { adoptLive } from '../home/adopt-live.ts'
+import { adoptLive } from './adopt-live.ts'
 import { copiesOnDisk } from '../home/ownership.ts'
 import type { HomeContext } from '../spec/installation.ts'
 

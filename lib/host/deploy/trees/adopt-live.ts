@@ -13,9 +13,9 @@ import {
   movedMark,
   realPath
 } from '../../system/persist-disk.ts'
-import { unusedPath } from '../trees/rescue.ts'
+import { unusedPath } from './rescue.ts'
 import type { HomeContext } from '../spec/installation.ts'
-import { applyOwnership, copiesOnDisk } from './ownership.ts'
+import { applyOwnership, copiesOnDisk } from '../home/ownership.ts'
 
 /**
  * Returns why the app must not start on `gen`, with the remedy; or null. `obstacle` says why no folder
