@@ -8,7 +8,7 @@ import { noop } from '../../core/base/noop.ts'
 import { runningNode } from './running-node.ts'
 import { addressOf, bindRaw, canBind, isRaw, rawOf, type RawSocket } from './raw-socket.ts'
 
-export const defaultBacklog = 1_024
+export const defaultBacklog = 4_096
 const firstInherited = 3
 const helper = join(import.meta.dirname, 'lend.js')
 

@@ -52,13 +52,15 @@ export interface LinkOptions {
   readonly target: (client: Socket) => RelayTarget | null
   /** The target's address; null if it is not reachable yet. */
   readonly address: (target: RelayTarget, name: string) => UpstreamAddress | null
-  /** Takes a connection that has no process yet, and later calls `connect` or `expire`. */
+  /** Takes a connection that has no process yet, and later connects or refuses it. */
   readonly enqueue: (link: RelayConnection) => void
   readonly refused: () => void
   /** Called while the client waits because no process serves. */
   readonly stalled: () => void
 }
 
+/** The app owes no answer to a client from the queue that sends nothing for this long. */
+const silentMs = 100
 /** For this long, a connection without a request counts as new rather than idle. */
 const firstMs = 5_000
 /** Bytes within this time mean that an answer is still flowing. */
@@ -158,15 +160,22 @@ export class RelayConnection {
   connect(done: (result: SendResult) => void): void {
     this.#done = done
     this.#attempt()
+    setTimeout(() => {
+      const isSilent = !this.#isConnecting && this.#bytesUp === 0
+      if (this.#done === done && (isSilent || this.#finished)) this.#report('answered')
+    }, silentMs).unref()
   }
 
   /** Closes the connection if it has waited too long for a process. Returns whether it is closed. */
   expire(): boolean {
-    if (this.#finished || performance.now() < this.#deadline) return this.#finished
+    if (!this.#finished && performance.now() >= this.#deadline) this.refuse()
+    return this.#finished
+  }
+
+  refuse(): void {
     this.#options.refused()
     this.#client.destroy()
     this.#finish()
-    return true
   }
 
   onStopSignal(): void {
@@ -331,7 +340,7 @@ export class RelayConnection {
   }
 
   #attempt(): void {
-    if (this.#finished) return this.#report('refused')
+    if (this.#finished) return this.#report('answered')
     const target = this.#options.target(this.#client)
     const name = this.#options.name(this.#client)
     if (target !== null && name === null) return this.#finish()

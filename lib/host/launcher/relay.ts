@@ -10,7 +10,7 @@ import { listenName, type ListenNames } from './listen-names.ts'
 import { defaultBacklog } from './listening-sockets.ts'
 import type { DrainTimeouts, EarlyStop } from './drain-timeouts.ts'
 import { RelayDrain } from './relay-drain.ts'
-import { WaitQueue } from './wait-queue.ts'
+import { queueLengthMax, WaitQueue } from './wait-queue.ts'
 
 /**
  * The proxy `bytes`: a TCP relay from the public ports to the active process. A handover changes
@@ -23,9 +23,7 @@ export class Relay {
   readonly #queue = new WaitQueue<RelayConnection>({
     isServed: (link) => link.hasTarget,
     send: (link, done) => link.connect(done),
-    expire: (link) => link.expire(),
-    // In many protocols the app owes a new connection no answer.
-    answerMs: 100
+    expire: (link) => link.expire()
   })
   /** When the first client began to wait because no process serves. */
   #stalledSinceMs: number | null = null
@@ -49,7 +47,7 @@ export class Relay {
       isListening: () => this.isOpen(key),
       target: this.#target,
       address: (target, name) => this.#upstreamFor(key, name, target),
-      enqueue: (link) => this.#queue.add(link),
+      enqueue: (link) => (this.#queue.size < queueLengthMax ? this.#queue.add(link) : link.refuse()),
       refused: () => void this.refused++,
       stalled: () => void (this.#stalledSinceMs ??= performance.now())
     }

@@ -1,9 +1,17 @@
 /** Keeps clients while no process serves, and then passes them on as fast as the app answers. */
+import { readLimit } from '../system/proc.ts'
 
 /** How long a client waits for a process that serves. */
 export const queueMaxMs = 60_000
 
-/** `refused`: the app did not accept the connection. */
+const openFilesMax = readLimit('self', 'open files')?.soft ?? Infinity
+/**
+ * Enough for a minute at 500 requests a second. Each waiting client has a descriptor, and without
+ * spare ones the launcher could neither start the app nor connect to it.
+ */
+export const queueLengthMax = Math.min(32_768, Math.max(openFilesMax / 2, openFilesMax - 1_024))
+
+/** `refused`: the app did not accept the connection. `answered` includes every other end. */
 export type SendResult = 'answered' | 'refused'
 
 export interface WaitQueueOptions<Item> {
@@ -13,10 +21,10 @@ export interface WaitQueueOptions<Item> {
   readonly send: (item: Item, done: (result: SendResult) => void) => void
   /** Called now and then while no process serves. Returns true if it has disposed of the item. */
   readonly expire: (item: Item) => boolean
-  /** An item without an answer makes room for the next one after this time. */
-  readonly answerMs: number
 }
 
+/** An item without an answer makes room for the next one after this time. */
+const answerMs = 1_000
 const pollMs = 20
 const expiryMs = 200
 /** How many items the app gets at once. The most is below the listen backlog of common servers. */
@@ -31,11 +39,11 @@ export class WaitQueue<Item> {
   isCatchingUp = false
   readonly #options: WaitQueueOptions<Item>
   readonly #items = new Set<Item>()
-  readonly #unanswered = new Set<{ readonly sentMs: number }>()
+  readonly #unanswered = new Set<{ readonly sentMs: number; isRefused: boolean }>()
   #concurrency = concurrency.least
   #timer: NodeJS.Timeout | undefined
   #polls = 0
-  #isSending = false
+  #next: NodeJS.Immediate | undefined
 
   constructor(options: WaitQueueOptions<Item>) {
     this.#options = options
@@ -54,29 +62,30 @@ export class WaitQueue<Item> {
     this.#timer ??= setInterval(() => this.#poll(), pollMs)
   }
 
-  /** Sends as many items as the app may have now. Returns false if no process serves. */
-  flush(): boolean {
-    const { oldest } = this
-    if (oldest === undefined || this.#isSending) return true
-    if (!this.#options.isServed(oldest)) return false
-    this.#isSending = true
-    // An item that is refused at once comes back, and must wait for the next poll.
-    let left = Math.min(this.#items.size, concurrency.most)
-    for (const item of this.#items) {
-      if (left-- === 0 || this.#unanswered.size >= this.#concurrency) break
-      this.#send(item)
-    }
-    this.#isSending = false
-    return true
+  /**
+   * Sends as many items as the app may have now. Node accepts one connection in each turn of its event
+   * loop, so sending more than one item in a turn would let new clients overflow the listen backlog.
+   */
+  flush(): void {
+    this.#next ??= setImmediate(() => {
+      this.#next = undefined
+      const { oldest } = this
+      if (oldest === undefined || this.#unanswered.size >= this.#concurrency) return
+      if (!this.#options.isServed(oldest)) return
+      this.#send(oldest)
+      this.flush()
+    })
   }
 
   #send(item: Item): void {
-    const sent = { sentMs: performance.now() }
+    const sent = { sentMs: performance.now(), isRefused: false }
     this.#unanswered.add(sent)
     this.#items.delete(item)
     this.#options.send(item, (result) => {
-      if (!this.#unanswered.delete(sent) || result === 'refused') return
-      this.#adapt(performance.now() - sent.sentMs < this.#options.answerMs / 2)
+      // It keeps its place until the next poll, so that the attempts do not spin.
+      sent.isRefused = result === 'refused'
+      if (sent.isRefused || !this.#unanswered.delete(sent)) return
+      this.#adapt(performance.now() - sent.sentMs < answerMs / 2)
       this.isCatchingUp = this.#items.size > 0
       this.flush()
     })
@@ -88,15 +97,20 @@ export class WaitQueue<Item> {
   }
 
   #poll(): void {
+    const { isServed, expire } = this.#options
+    const { oldest } = this
+    let isWaiting = oldest !== undefined && !isServed(oldest)
     for (const sent of this.#unanswered) {
-      if (performance.now() - sent.sentMs < this.#options.answerMs) break
+      if (!sent.isRefused && performance.now() - sent.sentMs < answerMs) continue
+      isWaiting ||= sent.isRefused
       this.#unanswered.delete(sent)
       this.#adapt(false)
       this.isCatchingUp = false
     }
-    if (!this.flush() && ++this.#polls % (expiryMs / pollMs) === 0) {
-      for (const item of this.#items) if (this.#options.expire(item)) this.#items.delete(item)
+    if (isWaiting && ++this.#polls % (expiryMs / pollMs) === 0) {
+      for (const item of this.#items) if (expire(item)) this.#items.delete(item)
     }
+    this.flush()
     if (this.#items.size + this.#unanswered.size > 0) return
     clearInterval(this.#timer)
     this.#timer = undefined

@@ -1,4 +1,5 @@
 import { ignoreDebugSignal } from '../../system/debug-signal.ts'
+import { defaultBacklog } from '../listening-sockets.ts'
 import { isRaw } from '../raw-socket.ts'
 import type { Split } from '../split.ts'
 import { Assets } from './assets.ts'
@@ -21,7 +22,7 @@ process.on('message', (message: unknown, socket: unknown) => {
   switch (fields['do']) {
     case 'open':
       // Node's types omit raw handles.
-      if (isRaw(socket)) proxy.serve(String(name)).listen(socket)
+      if (isRaw(socket)) proxy.serve(String(name)).listen(socket, defaultBacklog)
       break
     case 'close':
       proxy.close(String(name))

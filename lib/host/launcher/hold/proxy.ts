@@ -9,7 +9,7 @@ import { OutcomeBuffer, type OutcomeBatch } from '../measure/outcomes.ts'
 import { stallMs } from '../measure/pending-outcome.ts'
 import { RequestMeter, type StreamTotals } from '../measure/request-meter.ts'
 import { pickSide, type Split } from '../split.ts'
-import { queueMaxMs, WaitQueue, type SendResult } from '../wait-queue.ts'
+import { queueLengthMax, queueMaxMs, WaitQueue, type SendResult } from '../wait-queue.ts'
 import { batchTimeMs } from '../write-batch.ts'
 import type { Assets } from './assets.ts'
 import { Backend, type Outcome, type Upstream } from './backend.ts'
@@ -25,9 +25,8 @@ export interface HoldBounds {
   readonly ms: number
 }
 
-/** Enough for a minute at 500 requests a second. */
 export const defaultHoldBounds: HoldBounds = {
-  requests: 32_768,
+  requests: queueLengthMax,
   bytes: 128 * 1_048_576,
   ms: queueMaxMs
 }
@@ -81,8 +80,7 @@ export class HoldProxy {
   readonly #queue = new WaitQueue<Entry>({
     isServed: () => this.#active !== null,
     send: (entry, done) => this.#sendQueued(entry, done),
-    expire: (entry) => this.#expire(entry),
-    answerMs: 1_000
+    expire: (entry) => this.#expire(entry)
   })
   /** For the requests whose time or outcome would show the pause, and not the version. */
   readonly #unmeasured = new RequestMeter({ count: noop })
@@ -225,7 +223,7 @@ export class HoldProxy {
   }
 
   #send(entry: Entry, assets = this.assets): void {
-    if (entry.client.isClosed) return
+    if (entry.client.isClosed) return entry.done?.('answered')
     const split = this.#active === null ? null : this.#split
     const backend = split === null ? this.#active : pickSide(split, entry.request.origin)
     const name = listenName(this.#names, entry.key, entry.client.socket) ?? ''
@@ -282,7 +280,7 @@ export class HoldProxy {
     this.#counts.turnedAway++
     this.#counts.lost++
     client.reject(503, 'retry-after: 1\r\n')
-    done?.('refused')
+    done?.('answered')
   }
 
   #enqueue(entry: Entry): void {
@@ -300,7 +298,7 @@ export class HoldProxy {
     if (!hasLeft(entry)) this.#send({ ...entry, done })
     else {
       entry.client.abort('close')
-      done('refused')
+      done('answered')
     }
   }
 
