@@ -7,6 +7,7 @@ import { bool, fixed, id, oneOf, text, u32, u8, uint } from './codec/primitives.
 import { statusBodyBytesMax } from './frames/status.ts'
 import type { NodeFaults } from './node-faults.ts'
 import { nodePace, nodeTiming, type NodePace } from './node-pace.ts'
+import { nodePause, type NodePause } from './node-pause.ts'
 import type { Observation } from './observation.ts'
 import type { RunningProcesses } from './running-processes.ts'
 import { processChecks, type ProcessChecks } from './process-checks.ts'
@@ -28,6 +29,7 @@ const clockTag = 149
 const listenedTag = 156
 const paceTag = 160
 const timingTag = 215
+const pauseTag = 216
 const checksTag = 175
 const responsibilityTag = 170
 const groupTag = 172
@@ -131,6 +133,8 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext' | 'reason
   readonly pace?: NodePace | undefined
   /** Present during a rollout or a fault. Like `pace`, it is no news by itself. Older nodes and libraries omit it. */
   readonly observation?: Observation | undefined
+  /** Nodes before 0.35.0 omit it. */
+  readonly pause?: NodePause | undefined
   /** How much depends on its app, from 0 to 100. Older nodes and libraries omit it. */
   readonly responsibility?: number | undefined
   /** Absent without `handover.maxUnavailable`. Older nodes omit it. */
@@ -314,6 +318,10 @@ function observationFields({ observation: seen }: StatusReport): readonly Ext[] 
   return seen ? [{ tag: observationTag, bytes: encodeWhole(observation, seen, 'status') }] : []
 }
 
+function pauseFields({ pause }: StatusReport): readonly Ext[] {
+  return pause ? [{ tag: pauseTag, bytes: encodeWhole(nodePause, pause, 'status') }] : []
+}
+
 function timingFields({ pace }: StatusReport): readonly Ext[] {
   if (pace?.timing === undefined) return []
   return [{ tag: timingTag, bytes: encodeWhole(nodeTiming, pace.timing, 'status') }]
@@ -375,6 +383,7 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     // Without these, a reader gets the same kinds from the texts. So they displace nothing.
     encodeKinds(value).map((bytes) => ({ tag: kindsTag, bytes })),
     timingFields(value),
+    pauseFields(value),
     encodeFault('missingCopy', missingCopy)
   ]
   for (const choices of optional) {
@@ -413,12 +422,14 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const checks = read(checksTag, processChecks)
   const names = read(routeNamesTag, routeNames)
   const seen = read(observationTag, observation)
+  const pause = read(pauseTag, nodePause)
   const [pace, timing] = [read(paceTag, nodePace), read(timingTag, nodeTiming)]
   return {
     ...value,
     ...known,
     ...(running && { runningProcesses: running }),
     ...(pace && { pace: { ...pace, ...(timing && { timing }) } }),
+    ...(pause && { pause }),
     ...(seen && { observation: seen }),
     ...(checks && { checks }),
     ...(names && { routeNames: names }),

@@ -59,7 +59,7 @@ export function publishStatus(
   gossip: GossipNetwork,
   deployer: Pick<
     Deployer,
-    'failures' | 'traffic' | 'folders' | 'services' | 'mask' | 'furtherProcesses' | 'responsibility'
+    'failures' | 'traffic' | 'folders' | 'services' | 'mask' | 'furtherProcesses' | 'responsibility' | 'pauses'
   >
 ): Closable {
   const { failures, services } = deployer
@@ -85,6 +85,7 @@ export function publishStatus(
       processes: context.processes?.shared,
       runningProcesses: context.processes?.running,
       pace: node.pace,
+      pause: await deployer.pauses.read(),
       checks: checksOf(
         localProcesses(deployer.furtherProcesses),
         status.running?.release,

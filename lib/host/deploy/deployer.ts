@@ -53,6 +53,7 @@ import { HostFaultMonitor } from './host-faults/host-fault-monitor.ts'
 import { RunnerServices } from './runner/runner-services.ts'
 import { SlotDispatcher } from './slot-dispatcher.ts'
 import { competeForPort } from './spec/addresses.ts'
+import { PauseForecast } from './pause-forecast.ts'
 import { recoverHome } from './recover-home.ts'
 import { DataCopies } from './state/data-copies.ts'
 import { WriteMonitor } from './state/write-monitor.ts'
@@ -85,6 +86,7 @@ export class Deployer extends Resource {
   readonly persistDisk: PersistDiskMonitor
   readonly writes: WriteMonitor
   readonly copies: DataCopies
+  readonly pauses: PauseForecast
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -177,6 +179,8 @@ export class Deployer extends Resource {
         awaitOldProcesses: (timeMs) => this.furtherProcesses.awaitReplaced(timeMs)
       })
     )
+    const pauses = () => this.#processes?.pause
+    this.pauses = new PauseForecast({ ...parts, writes: this.writes, pauses })
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
 

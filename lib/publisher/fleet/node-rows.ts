@@ -123,10 +123,11 @@ function statusRow(
 
 /** What only a current report says. */
 function presentOf(report: KnownStatus['report']): Partial<NodeRow> {
-  const { runningProcesses: processes, pace, group, observation, variables } = report
+  const { runningProcesses: processes, pace, pause, group, observation, variables } = report
   return {
     ...(processes && { processes }),
     ...(pace && { pace }),
+    ...(pause && { pause }),
     ...(group && { group }),
     ...(observation && { observation }),
     ...(variables && { variables: { ...variables, changes: variables.changes.map(toHex) } })

@@ -6,6 +6,7 @@ import type { Outlook, Problem } from '../../core/problems/types.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import type { RunningProcesses } from '../../core/records/running-processes.ts'
 import type { NodePace } from '../../core/records/node-pace.ts'
+import type { NodePause } from '../../core/records/node-pause.ts'
 import type { Observation } from '../../core/records/observation.ts'
 import type { NodeGroup } from '../../core/records/node-group.ts'
 import type { ProcessChecks } from '../../core/records/process-checks.ts'
@@ -61,6 +62,8 @@ export type NodeRow = {
   readonly processes?: RunningProcesses
   /** Its traffic, and what its analysis awaits. Absent for older nodes, or if the report is too old. */
   readonly pace?: NodePace
+  /** How long upgrades keep its clients waiting. Absent for older nodes, or if the report is too old. */
+  readonly pause?: NodePause
   /** What it has last seen of its app. Present during a rollout or a fault, unless the node or the report is too old. */
   readonly observation?: Observation
   /** The state of its variables, and the first eight bytes in hex of the newest changes that its app has. */

@@ -86,6 +86,8 @@ export interface ArtifactReview {
   readonly assetWarnings: readonly string[]
   /** What will judge it on the nodes. Empty if `otaJson` is null. */
   readonly judging?: readonly string[]
+  /** How long the nodes expect the app to pause; null if they expect no pause. */
+  readonly pause?: string | null
   /** What the nodes have reported about the pace of a rollout. */
   readonly pace?: FleetPace
   /** Why the rollout can take longer than the plan's estimate. */
@@ -259,6 +261,7 @@ async function reviewArtifact(
   const folder = build?.folder ?? (await packedFolder(publisher, artifact.treeDigest))
   const files = image?.files ?? (manifest === null ? null : compareManifests(old, manifest))
   const { describeDelays, describeJudging, expectedPace } = await import('./judging-checks.ts')
+  const { describeExpectedPause } = await import('../estimate/pauses.ts')
   const { describeProgramJudging } = await import('./program-checks.ts')
   const replaced = oldJson ?? (before === null && trustState !== null ? 'none' : 'unknown')
   const nodes = options.nodes?.filter(({ channel }) => channel === last?.body.channel) ?? []
@@ -269,6 +272,7 @@ async function reviewArtifact(
     artifact,
     image,
     judging: subject ? [...describeJudging(subject), ...describeProgramJudging(subject)] : [],
+    pause: otaJson && describeExpectedPause(otaJson, nodes),
     pace: expectedPace(subject ?? { policy, nodes }),
     delays: subject ? describeDelays(subject) : [],
     secrets: manifest && (await findSecrets(publisher.disk, folder, manifest)),

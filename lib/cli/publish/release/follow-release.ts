@@ -27,6 +27,7 @@ import { RolloutObserver, type ChannelStatus } from '../../../publisher/fleet/ro
 import { ClashWatcher, knowledgeOf } from '../../../publisher/operations/settle-clash.ts'
 import { confirmSuccess } from '../../../publisher/release/confirm-success.ts'
 import { restoreCores } from '../../../publisher/operations/published-trees.ts'
+import { describeMeasuredPause, measuredPause } from '../../../publisher/estimate/pauses.ts'
 import { blockingRelease, wasSkippedForNewer } from '../../../publisher/release/queue.ts'
 import { warnIfOnlyPeer } from '../../../publisher/release/roll-call.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
@@ -219,8 +220,10 @@ async function followRollout(
     await warnIfOnlyPeer(context, session, release.body, observer.nodes.read())
   const { result = null, summary = null, lacking = [] } = verdict ?? {}
   const { processes } = progress
+  const pause = measuredPause(observer.nodes.read().nodes, toZ32(release.id))
+  if (pause !== null) out.note(describeMeasuredPause(pause))
   const final = {
-    data: { ...data, result, summary, processes, ...(verdict?.code === null && { lacking }) }
+    data: { ...data, result, summary, processes, pause, ...(verdict?.code === null && { lacking }) }
   }
   if (!flags.has('wait')) return final
   if (verdict === null) return { ...final, code: 'TIMEOUT', message: timeoutMessage(release) }

@@ -233,6 +233,7 @@ function appRows(
     ...list('egress', network.expect),
     ...list('requires', [requires.node, ...requires.os, ...requires.arch].filter(Boolean)),
     ...(handover === null ? [] : [main('handover', escapeText(handover))]),
+    ...(review.pause ? [main('pause', review.pause)] : []),
     ...stateRows(otaJson, isLong),
     ...list('persists', [...(persist?.folders ?? []), ...(persist?.files ?? [])]),
     ...list('writable', otaJson.writable ?? []),

@@ -38,6 +38,8 @@ export interface AppProcess extends Activatable {
   wasProbed?: boolean
   /** In steady time. Unknown for a process that an earlier daemon started. */
   startedMs?: number
+  /** The time from its start until its probes first passed. */
+  readyAfterMs?: number
   /** It replaces a process of its release whose exit was planned. */
   followsPlannedExit?: boolean | undefined
 }

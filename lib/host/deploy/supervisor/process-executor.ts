@@ -125,7 +125,7 @@ export class ProcessExecutor {
       await this.#checkLimits(name)
     }
     if (view.routed === null) return
-    this.pause.end(view.routed)
+    this.pause.end(view.routed, null)
     this.#watchTraffic(view.routed)
   }
 
@@ -189,7 +189,7 @@ export class ProcessExecutor {
         // Later commands rely on no request being in flight.
         if (command.slot === null) await this.pause.begin(this.#running)
         else {
-          this.pause.end(command.slot)
+          this.pause.end(command.slot, this.#running[command.slot])
           client.notify('route', { slot: command.slot })
           this.#startFurtherProcesses(command.slot, command.isUnready)
           this.#watchTraffic(command.slot)
@@ -506,6 +506,8 @@ export class ProcessExecutor {
       else emit({ tag, slot })
       running.wasHealthy ||= tag === 'healthy'
       if (tag !== 'healthy') return
+      const { startedMs } = running
+      if (startedMs !== undefined) running.readyAfterMs ??= Math.round(clock.steadyMs() - startedMs)
       running.onHealthy?.()
       this.#startFurtherProcesses(slot)
     })

@@ -1,8 +1,10 @@
 import type { Clock, Log } from '../../../core/base/ports.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 import { mayAwaitRequests } from '../../../core/cutover/edges/handover.ts'
+import { isRestartOp } from '../../../core/cutover/edges/operation.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { CutoverState, SlotName } from '../../../core/cutover/state.ts'
+import { pauseIdLength, type NodePause } from '../../../core/records/node-pause.ts'
 import type { RequestWait } from '../../launcher/drain-timeouts.ts'
 import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
 import type { AppProcess } from './app-process.ts'
@@ -21,11 +23,12 @@ const waitMaxMs = MINUTE
 
 /** Begins and times the pauses, in which no version serves and the proxy queues new clients. */
 export class TrafficPause {
-  /** The length of the last pause; null if the last version took over without one. */
-  lastMs: number | null = null
+  last: NodePause['last'] = null
+  /** The pause before the serving version, or else the time of its start. */
+  expectedMs: number | null = null
   readonly #deps: TrafficPauseDeps
   #routed: SlotName | null = null
-  #sinceMs: number | null = null
+  #open: { readonly sinceMs: number; readonly release: string | null } | null = null
 
   constructor(deps: TrafficPauseDeps) {
     this.#deps = deps
@@ -40,18 +43,28 @@ export class TrafficPause {
     // `onLost` reports a lost launcher; after a timeout the handover continues.
     await unlessRefused(client.request('route', { slot: null, ...(wait && { wait }) }, wait?.forMs))
     if (isLimited) emit({ tag: 'pause', hasBegun: true })
-    if (this.#routed !== null) this.#sinceMs = clock.steadyMs()
+    const op = state?.().op ?? null
+    const release = op === null || isRestartOp(op) ? null : op.release
+    if (this.#routed !== null) this.#open = { sinceMs: clock.steadyMs(), release }
     this.#routed = null
   }
 
   /** To be called when a slot gets the traffic. */
-  end(routed: SlotName): void {
+  end(routed: SlotName, serving: AppProcess | null): void {
     const { clock, log } = this.#deps
     if (routed === this.#routed) return
-    this.lastMs = this.#sinceMs === null ? null : Math.round(clock.steadyMs() - this.#sinceMs)
-    if (this.lastMs !== null) log('paused', { ms: this.lastMs })
+    const open = this.#open
     this.#routed = routed
-    this.#sinceMs = null
+    this.#open = null
+    this.expectedMs = serving?.readyAfterMs ?? null
+    if (open === null) return
+    const ms = Math.round(clock.steadyMs() - open.sinceMs)
+    log('paused', { ms })
+    if (open.release === null) return
+    // The pause of a rollback may include a failed start.
+    if (serving?.spec.release === open.release) this.expectedMs = ms
+    const release = open.release.slice(0, pauseIdLength)
+    this.last = { release, ms: Math.max(ms, this.last?.release === release ? this.last.ms : 0) }
   }
 
   #waitFor(serving: AppProcess | null): RequestWait | null {
