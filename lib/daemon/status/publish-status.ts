@@ -59,7 +59,14 @@ export function publishStatus(
   gossip: GossipNetwork,
   deployer: Pick<
     Deployer,
-    'failures' | 'traffic' | 'folders' | 'services' | 'mask' | 'furtherProcesses' | 'responsibility' | 'pauses'
+    | 'failures'
+    | 'traffic'
+    | 'folders'
+    | 'services'
+    | 'mask'
+    | 'furtherProcesses'
+    | 'responsibility'
+    | 'pauses'
   >
 ): Closable {
   const { failures, services } = deployer

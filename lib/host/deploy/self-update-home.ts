@@ -12,7 +12,7 @@ import {
   type HostFacts
 } from './spec/runspec.ts'
 import { Home } from './home/home.ts'
-import { findDaemonScript } from '../launcher/self-update/daemon-script.ts'
+import { findDaemonScript } from '../launcher/self-update/home-files.ts'
 
 /**
  * Prepares the self-update home. The packaged daemon, named by the launcher, is installed as an

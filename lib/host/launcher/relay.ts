@@ -47,7 +47,8 @@ export class Relay {
       isListening: () => this.isOpen(key),
       target: this.#target,
       address: (target, name) => this.#upstreamFor(key, name, target),
-      enqueue: (link) => (this.#queue.size < queueLengthMax ? this.#queue.add(link) : link.refuse()),
+      enqueue: (link) =>
+        this.#queue.size < queueLengthMax ? this.#queue.add(link) : link.refuse(),
       refused: () => void this.refused++,
       stalled: () => void (this.#stalledSinceMs ??= performance.now())
     }

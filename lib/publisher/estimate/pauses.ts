@@ -34,7 +34,10 @@ export function describeExpectedPause(ota: OtaJson, nodes: readonly PausingNode[
 }
 
 /** `release` is an id in z32. Null if no node reports a pause for it. */
-export function measuredPause(nodes: readonly PausingNode[], release: string): MeasuredPause | null {
+export function measuredPause(
+  nodes: readonly PausingNode[],
+  release: string
+): MeasuredPause | null {
   const times = nodes
     .flatMap(({ pause }) => pause?.last ?? [])
     .flatMap((last) => (release.startsWith(last.release) ? last.ms : []))

@@ -10,8 +10,7 @@ import { parseSpawnOrder, parseSlot } from '../requests.ts'
 import { runningNode } from '../running-node.ts'
 import { ControlServer } from '../control-server.ts'
 import { socketPath } from '../socket-path.ts'
-import { resetToPackaged, readPointer } from './home-files.ts'
-import { findDaemonScript } from './daemon-script.ts'
+import { findDaemonScript, resetToPackaged, readPointer } from './home-files.ts'
 
 type SlotName = 'a' | 'b'
 

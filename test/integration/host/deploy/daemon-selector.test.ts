@@ -11,9 +11,9 @@ import {
 } from '../../../../lib/host/launcher/self-update/daemon-selector.ts'
 import {
   resetToPackaged,
-  readPointer
+  readPointer,
+  findDaemonScript
 } from '../../../../lib/host/launcher/self-update/home-files.ts'
-import { findDaemonScript } from '../../../../lib/host/launcher/self-update/daemon-script.ts'
 import { encodePointer, type Pointer } from '../../../../lib/core/records/current-pointer.ts'
 import { fromZ32 } from '../../../../lib/core/trust/z32.ts'
 
