@@ -52,22 +52,24 @@ import {
 import { ReportedResponsibility } from './reported-responsibility.ts'
 import { messageWithErrno } from '../../core/base/format-text.ts'
 
+type StatusSources = Pick<
+  Deployer,
+  | 'failures'
+  | 'traffic'
+  | 'folders'
+  | 'services'
+  | 'mask'
+  | 'furtherProcesses'
+  | 'responsibility'
+  | 'readPause'
+>
+
 /** Gossips the node's status and serves its failures, as far as its policy allows. */
 export function publishStatus(
   context: DaemonContext & { readonly processes?: Pick<ProcessCoordinator, 'shared' | 'running'> },
   node: Node,
   gossip: GossipNetwork,
-  deployer: Pick<
-    Deployer,
-    | 'failures'
-    | 'traffic'
-    | 'folders'
-    | 'services'
-    | 'mask'
-    | 'furtherProcesses'
-    | 'responsibility'
-    | 'pauses'
-  >
+  deployer: StatusSources
 ): Closable {
   const { failures, services } = deployer
   const { command } = deployer.folders
@@ -92,7 +94,7 @@ export function publishStatus(
       processes: context.processes?.shared,
       runningProcesses: context.processes?.running,
       pace: node.pace,
-      pause: await deployer.pauses.read(),
+      pause: await deployer.readPause(),
       checks: checksOf(
         localProcesses(deployer.furtherProcesses),
         status.running?.release,

@@ -18,6 +18,7 @@ import type { Event } from '../../core/cutover/events.ts'
 import type { Reason } from '../../core/cutover/failure-reasons.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import type { JournalDraft } from '../../core/records/journal-line.ts'
+import type { NodePause } from '../../core/records/node-pause.ts'
 import type { PartFault } from '../../core/records/node-faults.ts'
 import { launcherAge, oldLauncherWarning, type LauncherAge } from '../launcher/launcher-age.ts'
 import { LauncherClient } from '../launcher/launcher-client.ts'
@@ -86,7 +87,6 @@ export class Deployer extends Resource {
   readonly persistDisk: PersistDiskMonitor
   readonly writes: WriteMonitor
   readonly copies: DataCopies
-  readonly pauses: PauseForecast
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -97,6 +97,7 @@ export class Deployer extends Resource {
   readonly #slots: SlotDispatcher
   #journal: JournalFile | null = null
   #run: RunFile | null = null
+  #pauses: PauseForecast | null = null
   #client: LauncherClient | null = null
   #launcherAge: LauncherAge = 'current'
   #processes: ProcessExecutor | null = null
@@ -179,8 +180,6 @@ export class Deployer extends Resource {
         awaitOldProcesses: (timeMs) => this.furtherProcesses.awaitReplaced(timeMs)
       })
     )
-    const pauses = () => this.#processes?.pause
-    this.pauses = new PauseForecast({ ...parts, writes: this.writes, pauses })
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
 
@@ -221,6 +220,15 @@ export class Deployer extends Resource {
   /** The probed ports on which another instance answers, and the limits that the app does not get. */
   get appFaults(): readonly PartFault[] {
     return this.#processes?.faultsOf(this.#state?.live ?? 'a') ?? []
+  }
+
+  /** What the last upgrade has cost the app's clients, and what the next one will. */
+  async readPause(): Promise<NodePause | undefined> {
+    const pauses = this.#processes?.pause
+    this.#pauses ??= pauses
+      ? new PauseForecast({ ...this.#parts(), writes: this.writes, pauses })
+      : null
+    return await this.#pauses?.read()
   }
 
   warningsOf(release: string): readonly string[] {

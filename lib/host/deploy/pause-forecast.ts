@@ -11,7 +11,7 @@ import type { TrafficPause } from './supervisor/traffic-pause.ts'
 interface PauseForecastDeps extends HomeContext {
   readonly state: () => CutoverState
   readonly writes: Pick<WriteMonitor, 'applyTo'>
-  readonly pauses: () => TrafficPause | undefined
+  readonly pauses: TrafficPause
 }
 
 /** A status is made at each event of the node, and looking at the app's files takes time. */
@@ -38,7 +38,7 @@ export class PauseForecast {
       this.#found = { release, atMs: clock.steadyMs(), stopsFirst }
     }
     const stopsFirst = this.#found?.stopsFirst ?? null
-    const { expectedMs = null, last = null } = pauses() ?? {}
+    const { expectedMs, last } = pauses
     return stopsFirst === null ? undefined : { stopsFirst, expectedMs, last }
   }
 

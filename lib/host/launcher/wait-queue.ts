@@ -43,7 +43,7 @@ export class WaitQueue<Item> {
   #concurrency = concurrency.least
   #timer: NodeJS.Timeout | undefined
   #polls = 0
-  #next: NodeJS.Immediate | undefined
+  #isScheduled = false
 
   constructor(options: WaitQueueOptions<Item>) {
     this.#options = options
@@ -67,8 +67,10 @@ export class WaitQueue<Item> {
    * loop, so sending more than one item in a turn would let new clients overflow the listen backlog.
    */
   flush(): void {
-    this.#next ??= setImmediate(() => {
-      this.#next = undefined
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    setImmediate(() => {
+      this.#isScheduled = false
       const { oldest } = this
       if (oldest === undefined || this.#unanswered.size >= this.#concurrency) return
       if (!this.#options.isServed(oldest)) return

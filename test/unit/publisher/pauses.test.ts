@@ -15,6 +15,10 @@ const app = (more: object = {}) =>
 const node = (stopsFirst: boolean, expectedMs: number | null) => ({
   pause: { stopsFirst, expectedMs, last: null }
 })
+const chosen = (kind: string) => app({ handover: { class: kind } })
+const paused = (release: string, ms: number) => ({
+  pause: { stopsFirst: true, expectedMs: ms, last: { release, ms } }
+})
 
 test('the pause of a node has fixed bytes', (t) => {
   const pause = { stopsFirst: true, expectedMs: 9, last: { release: 'abcdefgh', ms: 7 } }
@@ -36,15 +40,11 @@ test('a review gives the pause that the nodes expect', (t) => {
 })
 
 test('the handover that a release chooses outranks that of the running version', (t) => {
-  const chosen = (kind: string) => app({ handover: { class: kind } })
   t.is(describeExpectedPause(chosen('overlap'), [node(true, 5_000)]), null)
   t.ok(describeExpectedPause(chosen('exclusive'), [node(false, 5_000)])?.startsWith('about 5 s'))
 })
 
 test('the measured pause is the longest of that release', (t) => {
-  const paused = (release: string, ms: number) => ({
-    pause: { stopsFirst: true, expectedMs: ms, last: { release, ms } }
-  })
   const nodes = [paused('aaaaaaaa', 3_000), paused('aaaaaaaa', 21_200), paused('bbbbbbbb', 1e5), {}]
   const measured = measuredPause(nodes, 'a'.repeat(52))
   t.is(measured && describeMeasuredPause(measured), 'the app paused for up to 21 s on 2 nodes')
