@@ -25,7 +25,9 @@ export interface PlanRules {
   readonly isIntermittent: boolean
   /** A step ends once it has its results. Otherwise the plan's time for it is the least. */
   readonly isPaced: boolean
-  /** Several nodes of the queue upgrade at once, so one member can halt it even after its end. */
+  /** Nodes go on comparing the release after their result. Only `fast` and programs that are rarely online do not. */
+  readonly isWatched: boolean
+  /** Several nodes of the queue upgrade at once. */
   readonly isPacedQueue: boolean
   /** Every node's turn is now, and a healthy app is a pass: a rollback, a hotfix or `widen --all`. */
   readonly isImmediate: boolean
@@ -59,7 +61,7 @@ export interface NetworkRules {
 export interface Rules extends PlanRules, NetworkRules {
   /** It is paced, and the passes of others may shorten a node's wait. */
   readonly widensOnPasses: boolean
-  /** It widens early, so failures in the hours after its completion still halt it. */
+  /** Failures in the hours after its completion still halt it. */
   readonly haltsAfterCompletion: boolean
 }
 
@@ -87,6 +89,7 @@ export function planRules(policy: Policy, { isWidenedToAll = false } = {}): Plan
       hasStages,
       isIntermittent,
       isPaced,
+      isWatched: isPaced || !(isFast || isIntermittent),
       isPacedQueue: isPaced && !hasStages,
       isImmediate,
       widensEarly: isPaced || isImmediate,
@@ -130,6 +133,6 @@ export function rulesOf({ input: { pool }, facts: { rollout } }: Context): Rules
     ...plan,
     ...network,
     widensOnPasses: plan.isPaced && network.trustsReports,
-    haltsAfterCompletion: plan.widensEarly && network.trustsReports
+    haltsAfterCompletion: (plan.isWatched || plan.isImmediate) && network.trustsReports
   }))
 }

@@ -15,6 +15,7 @@ export const ruleTests: Readonly<Record<keyof Rules, readonly [file: string, tit
     'unit/core/rollout/auto-plan',
     'urgent takes two steps on three nodes, also without traffic'
   ],
+  isWatched: ['unit/core/rollout/late-halt', 'every plan halts after its completion'],
   isPacedQueue: [
     'unit/core/rollout/auto-plan',
     'without traffic, a small plan spends its wait on the first node'

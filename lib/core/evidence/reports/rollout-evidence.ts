@@ -183,7 +183,7 @@ export class RolloutEvidence {
     const { stagePlan, rules, votersBeforeMs } = this.rollout
     const read = (): MajorityVerdict =>
       this.verdicts.read(
-        { nodes: stagePlan.nodes, haltReplacesCompletion: rules.isPaced },
+        { nodes: stagePlan.nodes, haltReplacesCompletion: rules.isWatched },
         (voter) => (this.#memberOf(voter)?.issuedMs ?? Infinity) < votersBeforeMs,
         expired
       )

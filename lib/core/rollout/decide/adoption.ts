@@ -178,7 +178,8 @@ function outcomeToAdopt(context: RolloutContext, run: Run | null, place: Place):
   const verdict = outcomeOf('verdict', input, facts)
   if (run?.phase === 'completed') {
     if (run.isCatchingUp && hasNoRollout(input, facts)) return null
-    const mayHalt = facts.rollout.rules.isPacedQueue && isWatched(context, run)
+    const { rules } = facts.rollout
+    const mayHalt = rules.isWatched && !rules.hasStages && isWatched(context, run)
     return verdict === 'halted' && mayHalt ? verdict : null
   }
   if (verdict !== null && acceptsVerdict(context, run, verdict, place)) return verdict

@@ -81,9 +81,10 @@ export function intermittentReports(input: Knowledge, facts: ReleaseFacts): Outc
   return phase === 'completed' || phase === 'halted' ? phase : null
 }
 
-/** One member of a small paced plan can halt it anyway, even in the hours after its completion. */
+/** One member of a queue can halt it anyway, even in the hours after its completion. */
 export function haltByOneMember(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  if (!facts.rollout.rules.isPacedQueue || hasNoRollout(input, facts)) return null
+  const { isWatched, hasStages } = facts.rollout.rules
+  if (!isWatched || hasStages || hasNoRollout(input, facts)) return null
   const { halted } = finalVerdictsOf(input, facts)
   return halted.some((voter) => isMember(input.pool, voter)) ? 'halted' : null
 }

@@ -86,7 +86,7 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
   if (cached !== undefined) return cached
   const { plan, gate } = policy
   const [firstMs = 0, secondMs = 0] = gate.checkpointsMs
-  const { hasStages, isPaced } = planRules(policy)
+  const { hasStages, isPaced, isWatched } = planRules(policy)
   const hasShortBake = hasStages && plan.stages.some(({ bakeMs }) => bakeMs < secondMs)
   const periodMs = Math.max(15 * SECOND, hasShortBake ? firstMs : secondMs)
   const windowMs = Math.min(10 * SECOND, Math.max(SECOND, Math.round(periodMs / 30)))
@@ -114,7 +114,7 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
     idleMs: firstResults.at(-1)?.afterMs ?? periodMs,
     followMs,
     followMeasuredMs: Math.min(followMs, firstResults[0]?.afterMs ?? followMs),
-    watchMs: isPaced ? 4 * Math.max(periodMs, secondMs) : 0,
+    watchMs: isWatched ? 4 * Math.max(periodMs, secondMs) : 0,
     watchWindowMs
   }
   cache.set(policy, settings)

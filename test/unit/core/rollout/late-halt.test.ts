@@ -1,4 +1,4 @@
-/** Tests which failures halt a paced rollout, before and after its completion. */
+/** Tests which failures halt a rollout, before and after its completion. */
 import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
@@ -69,16 +69,36 @@ test('single failures halt a completed rollout only if chance does not explain t
   t.is(fleet.phases, 'halted')
 })
 
-test('a completion is final after four hours, and at once in plan small', (t) => {
-  const old = new MeasuringFleet({ nodes: 3 })
-  const small = new MeasuringFleet({ nodes: 3 }, compilePlan('small', { nodes: 3 }))
-  for (const fleet of [old, small]) fleet.until('completed')
-  old.run(4 * HOUR)
-  for (const fleet of [old, small]) {
+test('a completion is final after four hours', (t) => {
+  for (const plan of ['auto', 'small'] as const) {
+    const fleet = new MeasuringFleet({ nodes: 3 }, compilePlan(plan, { nodes: 3 }))
+    fleet.until('completed')
+    fleet.run(4 * HOUR)
     fleet.fail(fleet.nodes[0], 2)
     fleet.advance(15 * MINUTE)
     t.is(fleet.phases, 'completed')
     t.is(fleet.running(fleet.id), 2)
+  }
+})
+
+test('every plan halts after its completion', (t) => {
+  const stages = [
+    { share: 50, bake: '20m' },
+    { share: 100, bake: '20m' }
+  ]
+  for (const [file, nodes] of [
+    [{ plan: 'small' }, 3],
+    [{ stages }, 6]
+  ] as const) {
+    const fleet = new MeasuringFleet({ nodes }, readPolicyFile(file, { nodes }).policy)
+    fleet.until('completed')
+    fleet.advance(10 * MINUTE)
+    for (const node of fleet.upgraded.slice(-2)) fleet.fail(node, 2)
+    fleet.advance(30 * MINUTE)
+    t.alike([fleet.phases, fleet.running(fleet.first)], ['halted', nodes], JSON.stringify(file))
+    const joiner = fleet.addNode()
+    fleet.advance(MINUTE)
+    t.alike(joiner.running, fleet.first, 'a new node does not install it')
   }
 })
 

@@ -78,8 +78,8 @@ test('the watch lasts an hour, and ignores short outages and mild drift', (t) =>
   node.serve({ routes: { 'GET /': route(100, 70) } }, 43 * MINUTE)
   t.alike([node.view.state, node.view.watching], ['passed', true])
   t.absent(node.serve(clean, MINUTE).view.watching)
-  t.is(node.serve(failing, HOUR).view.state, 'passed')
-  t.is(upgraded({ isPaced: false }).serve(clean).serve(failing, HOUR).view.state, 'passed')
+  t.is(node.serve(failing, HOUR).view.state, 'regressed')
+  t.is(upgraded({ isPaced: false }).serve(clean).serve(failing, HOUR).view.state, 'regressed')
 })
 
 test('a long outage during the watch does not blame the release', (t) => {
