@@ -49,8 +49,10 @@ export interface AnalysisFacts {
    * the switch. Or it was unproven, and had the same finding in anything but failed requests.
    */
   readonly isOldVersionNoBetter: boolean
-  /** Most requests, or nearly all of one path, get a server error that the previous version did not give. */
+  /** Most requests, or nearly all of one path, get a server error that the previous version did not give. Without a baseline, fewer are enough. */
   readonly isGross: boolean
+  /** A minority of the requests fail, and the previous version had too few to show whether that is usual. */
+  readonly mayBeUsual: boolean
   /** At two attempts, most errors were on routes that have worked, but only with the release. */
   readonly hasReturnedOnNewRoutes: boolean
   /** A follower has only its own readings against a release that the members have completed. */
@@ -150,6 +152,14 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     fault: 'unknown',
     explanation:
       'Requests fail, but the node cannot roll back to rule out an outage, so it blocks the rollout and asks the signers.'
+  },
+  {
+    name: 'errors-in-hotfix',
+    when: { signal: 'requests', oldVersion: 'untested', isHotfix: true, mayBeUsual: true },
+    action: 'ask',
+    fault: 'unknown',
+    explanation:
+      'Some requests fail, which may be usual, and a hotfix replaces a harmful version, so the node keeps the hotfix and asks the signers.'
   },
   {
     name: 'new-paths-without-rollback',

@@ -35,6 +35,8 @@ export interface AttemptFacts {
   readonly areMostWorse: boolean
   /** The old version showed the same finding before the release began on any node. */
   readonly predatesRelease: boolean
+  /** The old version fails about as many requests as the release did, and no baseline shows that it ever failed fewer. */
+  readonly hasUsualErrors: boolean
   /** The rollout is complete, or the signers have widened it to all nodes. */
   readonly isWidened: boolean
   /** The members have completed the release's rollout. */
@@ -202,6 +204,20 @@ const bySymptom: readonly AttemptRow[] = [
     fault: 'outage',
     explanation:
       'The previous version fails such paths too, as when a crawler hits an old bug, so the node tries the release again and allows for those errors.'
+  },
+  {
+    name: 'usual-errors',
+    when: {
+      signal: 'requests',
+      oldVersion: affected,
+      course: ['present', 'lasting'],
+      hasUsualErrors: true,
+      isLastAttempt: false
+    },
+    action: 'new-baseline',
+    fault: 'outage',
+    explanation:
+      'The previous version fails as many requests, and had too few before to show that, so the node tries the release again and compares it with that test.'
   },
   // An incident that had only just begun looked smaller than it is. A later attempt allows for it.
   {

@@ -15,6 +15,7 @@ import { userOutcomes } from '../rollout/analysis/routes.ts'
 import { minBadRequests } from '../rollout/analysis/checks/requests/signal.ts'
 import type { Sample } from '../rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../rollout/plan/analysis-settings.ts'
+import { isFailingGrossly } from '../rollout/analysis/checks/requests/gross-failure.ts'
 
 /** `idle`: a worker has fallen idle, which an empty queue causes too. */
 export type TrialOutcome = 'pending' | 'passed' | 'failed' | 'idle'
@@ -87,7 +88,8 @@ export function beginTrialAnalysis(
   return beginAnalysis(null, baseline, settings, {
     isFirstStage: false,
     isFirstNode: false,
-    inputs: { verifies },
+    // One attempt decides, so where a baseline exists, the test that allows for a slow start is enough.
+    inputs: { verifies, isCompared: !isMeasurable(baseline, settings) },
     states: {
       outputs: beginOutputChecks(samplesOf(usage, installed), true),
       activity: beginActivityCheck(samplesOf(activities, installed), settings)
@@ -95,10 +97,10 @@ export function beginTrialAnalysis(
   })
 }
 
-export function trialOutcome(analysis: Analysis): TrialOutcome {
+export function trialOutcome(analysis: Analysis, settings: AnalysisSettings): TrialOutcome {
   const { state, question, outputs, activity } = analysis
   if (state === 'regressed') return blameSignalOf(analysis) === 'idle' ? 'idle' : 'failed'
-  if (question !== null) return 'pending'
+  if (question !== null || isFailingGrossly(analysis, settings)) return 'pending'
   if (activity !== null && (activity.ageMs < slowStartMs || isIdlenessUndecided(activity)))
     return 'pending'
   const isCalm = outputs.every(({ ageMs, rises, lines }) => ageMs >= quietMs && rises + lines === 0)

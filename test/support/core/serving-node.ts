@@ -1,4 +1,4 @@
-/** One node with the default plan, which serves drawn traffic and does what its analysis says. */
+/** One node that serves drawn traffic and does what its analysis says. */
 import { SECOND } from '../../../lib/core/base/units.ts'
 import { unmatchedRoute, type RouteCounts } from '../../../lib/core/records/measurement.ts'
 import { hasPassed, noPrecedent } from '../../../lib/core/rollout/analysis/analysis.ts'
@@ -25,7 +25,7 @@ export interface Switch {
   readonly to: Build
 }
 
-const settings = analysisSettings(compilePlan('auto', { nodes: 3 }))
+const defaultPlan = compilePlan('auto', { nodes: 3 })
 const idleWindowMs = 30 * SECOND
 /** The time for which the answers are taken to be the same. */
 const stepMs = 10 * SECOND
@@ -39,12 +39,14 @@ export class ServingNode {
   readonly switches: Switch[] = []
   readonly trace: string[] = []
   readonly passedAttempts: number[] = []
+  readonly #settings: AnalysisSettings
   readonly #traffic: Traffic
   readonly #random: SeededRandom
   readonly #table = new RouteTable()
   #upgrade: { readonly release: Build; readonly previous: Build } | null = null
 
-  constructor(traffic: Traffic, seed: number) {
+  constructor(traffic: Traffic, seed: number, plan = defaultPlan) {
+    this.#settings = analysisSettings(plan)
     this.#traffic = traffic
     this.#random = new SeededRandom(seed)
     this.running = traffic.inService
@@ -62,7 +64,7 @@ export class ServingNode {
   /** Whether the analysis has a result, and watches no longer. */
   get isFinished(): boolean {
     const { analysis } = this.canary.attempt!
-    return analysis.state !== 'retrying' && driver.nextWindowMs(analysis, settings) === null
+    return analysis.state !== 'retrying' && driver.nextWindowMs(analysis, this.#settings) === null
   }
 
   get askedMs(): number {
@@ -79,11 +81,12 @@ export class ServingNode {
   serveUntil(untilMs: number, isDone = (): boolean => false): void {
     while (this.nowMs < untilMs && !isDone()) {
       const { attempt } = this.canary
-      const windowMs = (attempt && driver.nextWindowMs(attempt.analysis, settings)) ?? idleWindowMs
+      const windowMs =
+        (attempt && driver.nextWindowMs(attempt.analysis, this.#settings)) ?? idleWindowMs
       const durationMs = Math.min(windowMs, untilMs - this.nowMs)
       const samples = new Map([[this.running.name, this.#serve(durationMs)]])
       const window = { durationMs, samples, context }
-      const next = attempt && driver.observeTraffic(attempt, window, settings)
+      const next = attempt && driver.observeTraffic(attempt, window, this.#settings)
       this.canary = { ...driver.recordWindow(this.canary, window, this.nowMs), attempt: next }
       if (next === null || this.#upgrade === null) continue
       const { state, question } = next.analysis
@@ -99,7 +102,7 @@ export class ServingNode {
   #switchTo(to: Build): void {
     const { release, previous } = this.#upgrade!
     const id = this.switches.push({ atMs: this.nowMs, to })
-    const upgrade = { release: release.name, previous: previous.name, id, settings }
+    const upgrade = { release: release.name, previous: previous.name, id, settings: this.#settings }
     const attempt = driver.followInstallation(this.canary, {
       running: to.name,
       upgrade: to === release ? upgrade : null,

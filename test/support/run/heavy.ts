@@ -40,6 +40,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/core/records/strict-decoding.test.ts',
   'test/unit/core/rollout/analysis/client-verdicts.test.ts',
   'test/unit/core/rollout/analysis/gross-failure.test.ts',
+  'test/unit/core/rollout/analysis/worse-release.test.ts',
   'test/unit/core/rollout/analysis/error-output.test.ts',
   'test/unit/core/rollout/analysis/kept-baseline.test.ts',
   'test/unit/core/rollout/analysis/verification.test.ts',

@@ -8,7 +8,7 @@ import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, type Analysis } from './analysis.ts'
 import { blameFor, blameSignalOf, isIgnored, type AnalysisContext } from './blame.ts'
 import { compareWithBaseline, isMeasurable } from './checks/requests/measuring.ts'
-import { resemblesOutage } from './checks/requests/gross-failure.ts'
+import { resemblesOutage, showsUsualErrors } from './checks/requests/gross-failure.ts'
 import { areMostWorse, noMembers } from './turns.ts'
 import { isSameFinding } from './finding.ts'
 
@@ -122,7 +122,9 @@ export function judge(
   context: AnalysisContext
 ): Analysis {
   const signal = blameSignalOf(before)
+  const hasUsualErrors = showsUsualErrors(before, test.course === 'lasting')
   const { row, attempts } = judgeAttempt(before, {
+    hasUsualErrors,
     signal,
     mayHaveBrokenOld: context.hasReleaseCommand,
     predatesRelease: before.earlierFaults.some((one) => isSameFinding(one, before.finding)),
@@ -133,7 +135,13 @@ export function judge(
     ...test
   })
   const state = stateAfter(row, before.state)
-  return { ...(state === before.state ? attempts : enter(attempts, state)), decidedBy: row.name }
+  const baseline =
+    hasUsualErrors && row.action === 'new-baseline' ? before.control : before.baseline
+  return {
+    ...(state === before.state ? attempts : enter(attempts, state)),
+    baseline,
+    decidedBy: row.name
+  }
 }
 
 function stateAfter({ action, fault }: AttemptRow, state: Analysis['state']): Analysis['state'] {

@@ -36,6 +36,7 @@ export interface AnalysisContext
   /** The analysis adds these facts itself. */
   readonly isOldVersionNoBetter?: boolean
   readonly isGross?: boolean
+  readonly mayBeUsual?: boolean
   readonly hasReturnedOnNewRoutes?: boolean
 }
 
@@ -84,6 +85,7 @@ function analysisFacts(
     symptom: 'symptom' in seen ? seen.symptom : 'present',
     isOldVersionNoBetter: context.isOldVersionNoBetter === true,
     isGross: context.isGross === true,
+    mayBeUsual: context.mayBeUsual === true,
     hasReturnedOnNewRoutes: context.hasReturnedOnNewRoutes === true,
     isHotfix,
     isRollback,

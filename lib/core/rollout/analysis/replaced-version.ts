@@ -166,9 +166,12 @@ export function withOldVersion(
   analysis: Analysis,
   settings: AnalysisSettings
 ): AnalysisContext {
+  const urgency = analysis.gross?.found?.urgency ?? null
+  const mayBeUsual = urgency !== null && urgency < 1 && analysis.baseline.requests < minRequests
   const facts = {
     isOldVersionNoBetter: isOldVersionNoBetter(analysis, settings),
-    isGross: Boolean(analysis.gross?.found),
+    isGross: urgency === 1 || mayBeUsual,
+    mayBeUsual,
     hasReturnedOnNewRoutes: hasReturnedOnNewRoutes(analysis)
   }
   return Object.values(facts).includes(true) ? { ...context, ...facts } : context

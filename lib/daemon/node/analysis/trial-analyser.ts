@@ -1,7 +1,7 @@
 import type { ReportedFailure } from '../../../core/records/failure-report.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
 import type { Analysis, BlockingFinding } from '../../../core/rollout/analysis/analysis.ts'
-import { afterRollback } from '../../../core/rollout/analysis/attribution.ts'
+import { afterRollback, hasNewBaseline } from '../../../core/rollout/analysis/attribution.ts'
 import {
   emptyCanary,
   observeTraffic,
@@ -27,6 +27,7 @@ import {
 import type { NodePorts } from '../dependencies.ts'
 import { TrafficSampler } from './traffic-sampler.ts'
 import type { VerifyRunner } from './verify-runner.ts'
+import { recordSample, type History } from '../../../core/rollout/analysis/baseline.ts'
 
 interface Subject {
   /** Differs between trials. */
@@ -60,6 +61,8 @@ export class TrialAnalyser {
   readonly #traffic: TrafficPort
   readonly #verifier: VerifyRunner
   #running: Running | null = null
+  /** A baseline that a test of the previous values has given, for the next attempt. */
+  #tested: History = []
   /** The requests with the previous values, after a failure that the analysis has not found. */
   #previous: { sampler: TrafficSampler; recent: Sample; fails: boolean } | null = null
 
@@ -126,10 +129,10 @@ export class TrialAnalyser {
 
   async #advance<Outcome extends TrialOutcome | PreviousOutcome>(
     running: Running,
-    outcomeOf: (analysis: Analysis) => Outcome
+    outcomeOf: (analysis: Analysis, settings: AnalysisSettings) => Outcome
   ): Promise<Outcome> {
     const { attempt, settings, sampler } = (this.#running = running)
-    const before = outcomeOf(attempt.analysis)
+    const before = outcomeOf(attempt.analysis, settings)
     const isOpen = before === 'pending' || before === 'fails'
     const result = this.#verifier.follow(isOpen ? attempt : null)
     if (!isOpen || (result === null && sampler.ageMs < settings.windowMs)) return before
@@ -138,7 +141,14 @@ export class TrialAnalyser {
         ? observeTraffic(attempt, { ...(await sampler.read()), context }, settings)
         : observeVerification(attempt, result, settings, context)
     this.#running = { ...running, attempt: next }
-    const outcome = outcomeOf(next.analysis)
+    if (hasNewBaseline(next.analysis))
+      this.#tested = recordSample(
+        [],
+        next.release,
+        next.analysis.baseline,
+        this.#ports.clock.wallMs()
+      )
+    const outcome = outcomeOf(next.analysis, settings)
     if (outcome !== before) {
       const { finding, text } = analysisView(next.release, next.analysis)
       this.#ports.log('variables-analysis', { result: outcome, text: finding ?? text })
@@ -161,7 +171,9 @@ export class TrialAnalyser {
     const settings = trialSettings(subject.settings)
     const sampler = await this.#sample(release)
     const others = previous === undefined ? [] : [previous]
-    const known = subject.wasIdle === true ? { ...past, activities: [] } : past
+    const history = [...past.history, ...this.#tested]
+    const known = { ...past, history, ...(subject.wasIdle === true && { activities: [] }) }
+    this.#tested = []
     const analysis = beginTrialAnalysis(known, [release, ...others], settings, subject.verifies)
     return { attempt: { release, previous: noOtherVersion, id, analysis }, settings, sampler }
   }

@@ -90,6 +90,14 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
   'guess-in-hotfix': [[{ symptom: 'lasting', isHotfix: false }, 'regression']],
   'new-paths-returned': [[{ isGross: true }, 'regression']],
   'new-routes-returned': [[{ hasReturnedOnNewRoutes: false }, 'regression']],
+  'errors-in-hotfix': [
+    [{ isHotfix: false }, 'regression'],
+    [{ mayBeUsual: false }, 'regression']
+  ],
+  'usual-errors': [
+    [{ hasUsualErrors: false }, 'both-fail'],
+    [{ course: 'ended' }, 'attempt-after-outage']
+  ],
   'gross-without-rollback': [[{ isGross: false }, 'undecided']],
   'old-version-works-elsewhere': [[{ isOpenNetwork: true }, 'tester']],
   'outage-elsewhere': [

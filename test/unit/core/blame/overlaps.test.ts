@@ -45,7 +45,8 @@ const permitted: Readonly<Record<string, string>> = {
   accepted: `lost-with-rollback symptom-ended follower-readings old-worker-running
     finding-in-rollback resource-use guess-in-hotfix guess output-without-rollback
     lasting-without-rollback regression old-version-no-better new-paths-returned
-    new-paths-without-rollback both-measure-worse new-routes-returned gross-without-rollback`,
+    new-paths-without-rollback both-measure-worse new-routes-returned gross-without-rollback
+    errors-in-hotfix`,
   'lost-with-rollback': `symptom-ended old-worker-running finding-in-rollback guess-in-hotfix
     guess output-without-rollback lasting-without-rollback regression old-version-no-better
     new-paths-returned new-paths-without-rollback both-measure-worse`,
@@ -63,16 +64,19 @@ const permitted: Readonly<Record<string, string>> = {
   'verify-never-passed': 'never-attributed',
   'symptom-ended': `old-worker-running finding-in-rollback resource-use guess-in-hotfix
     output-without-rollback regression old-version-no-better new-paths-without-rollback
-    new-routes-returned gross-without-rollback`,
+    new-routes-returned gross-without-rollback
+    errors-in-hotfix`,
   'follower-readings': 'finding-in-rollback regression old-version-no-better',
   'old-worker-running': `finding-in-rollback guess-in-hotfix guess output-without-rollback
     lasting-without-rollback regression old-version-no-better`,
   'finding-in-rollback': `resource-use guess-in-hotfix guess output-without-rollback
     lasting-without-rollback regression old-version-no-better new-paths-returned
-    new-paths-without-rollback new-routes-returned gross-without-rollback`,
+    new-paths-without-rollback new-routes-returned gross-without-rollback
+    errors-in-hotfix`,
   'old-version-no-better': `new-paths-returned new-paths-without-rollback resource-use
     guess-in-hotfix guess output-without-rollback lasting-without-rollback regression
-    new-routes-returned gross-without-rollback`,
+    new-routes-returned gross-without-rollback
+    errors-in-hotfix`,
   'new-paths-returned': 'regression',
   'new-paths-without-rollback': 'lasting-without-rollback',
   'resource-use': `guess-in-hotfix guess output-without-rollback lasting-without-rollback
@@ -99,7 +103,8 @@ const permitted: Readonly<Record<string, string>> = {
     readings-changed change-before-release change-after-widening outage-at-every-attempt
     verify-never-passed never-attributed attempt-after-outage cut-off-returned
     variables-failed-twice variables-not-retried cut-off-on-both readings-worse-on-most
-    outage-may-have-returned`,
+    outage-may-have-returned
+    usual-errors`,
   'variables-refused': `attempt-after-boot regression-returned only-new-fails second-attempt
     variables-failed-twice`,
   'only-new-fails': 'second-attempt',
@@ -111,7 +116,11 @@ const permitted: Readonly<Record<string, string>> = {
     never-attributed attempt-after-outage`,
   'standstill-on-both': `migration-or-outage readings-changed change-before-release
     never-attributed attempt-after-outage`,
-  'new-routes-returned': 'gross-without-rollback lasting-without-rollback regression',
+  'new-routes-returned': `gross-without-rollback lasting-without-rollback regression
+    errors-in-hotfix`,
+  'errors-in-hotfix': `regression`,
+  'usual-errors': `incident-before-release migration-or-outage both-fail readings-changed
+    change-before-release change-after-widening attempt-after-outage`,
   'gross-without-rollback': 'lasting-without-rollback',
   'old-version-works-elsewhere': 'tester',
   'outage-elsewhere': 'tester',

@@ -26,14 +26,14 @@ function judge(old: Behaviour, next: (ageMs: number) => Behaviour, installed = '
   const analysis = beginTrialAnalysis(canary, [installed, 'old'], settings)
   let [attempt, ageMs] = [{ release: 'old', previous: '', id: 1, analysis }, 0]
   const durationMs = settings.windowMs
-  for (; trialOutcome(attempt.analysis) === 'pending'; ageMs += durationMs) {
+  for (; trialOutcome(attempt.analysis, settings) === 'pending'; ageMs += durationMs) {
     const { routes = {}, usage } = next(ageMs)
     const sample = sampleBetween(null, { http: null, metrics: {}, routes }, durationMs)
     const used = new Map([['old', { ...noUsage, durationMs, ...usage }]])
     const window = { durationMs, samples: new Map([['old', sample]]), usage: used }
     attempt = observeTraffic(attempt, { ...window, context: variablesContext }, settings)
   }
-  return [trialOutcome(attempt.analysis), ageMs / SECOND] as const
+  return [trialOutcome(attempt.analysis, settings), ageMs / SECOND] as const
 }
 
 test('good values pass after a minute, or after 30 seconds without traffic', (t) => {

@@ -165,6 +165,8 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   'new-paths-without-rollback': ['blocked', () => stateAfter([site(0), crawled], noRollback)],
   'new-routes-returned': ['blocked', () => stateAfter([site(0), unsteady, site(0), unsteady])],
   'gross-without-rollback': ['blocked', () => stateAfter([site(0), site(100)], noRollback)],
+  'errors-in-hotfix': ['blocked', () => stateAfter([{}, site(40)], { isHotfix: true })],
+  'usual-errors': ['retrying', () => stateAfter([{}, site(15), site(15)])],
   'both-fail': ['outage', () => stateAfter([busy, failing, failing])],
   'change-before-release': ['passed', () => afterLastingChange(true)],
   'change-after-widening': ['passed', () => afterLastingChange(false, { isWidened: true })],

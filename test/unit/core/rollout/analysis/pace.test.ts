@@ -74,11 +74,11 @@ test('a late regression is rolled back, retried and then fails the release', (t)
 test('the watch lasts an hour, and ignores short outages and mild drift', (t) => {
   const node = upgraded().serve(clean)
   node.serve(traffic(0, 100), MINUTE).serve(traffic(90, 10), MINUTE / 2)
-  node.serve(traffic(60, 40), 3 * MINUTE).serve(clean, 11.5 * MINUTE)
+  node.serve(traffic(85, 15), 3 * MINUTE).serve(clean, 11.5 * MINUTE)
   node.serve({ routes: { 'GET /': route(100, 70) } }, 43 * MINUTE)
   t.alike([node.view.state, node.view.watching], ['passed', true])
   t.absent(node.serve(clean, MINUTE).view.watching)
-  t.is(node.serve(failing, HOUR).view.state, 'regressed')
+  t.is(node.serve(failing, HOUR).view.state, 'passed')
   t.is(upgraded({ isPaced: false }).serve(clean).serve(failing, HOUR).view.state, 'regressed')
 })
 

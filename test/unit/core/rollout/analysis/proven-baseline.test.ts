@@ -128,9 +128,9 @@ class Server {
       old: sampleBetween(null, { http: null, metrics: {} }, 0),
       new: sampleOf(shop)
     }
-    for (let left = 200; left > 0 && trialOutcome(analysis) === 'pending'; left--)
+    for (let left = 200; left > 0 && trialOutcome(analysis, settings) === 'pending'; left--)
       analysis = observeWindow(analysis, window, settings, variablesContext)
-    return trialOutcome(analysis)
+    return trialOutcome(analysis, settings)
   }
 }
 

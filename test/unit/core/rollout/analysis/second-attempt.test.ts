@@ -23,7 +23,7 @@ test('a regression that outlasts the warm-up is confirmed by a short second atte
   const node = retried(slow).serve(slow)
   t.is(node.nowMs, 150 * SECOND)
   t.is(node.rollBack().serve(clean).view.state, 'failed')
-  t.ok(retried(failing).serve(failing).nowMs <= 3 * MINUTE)
+  t.ok(retried(serving(40, 8)).serve(serving(40, 8)).nowMs <= 3 * MINUTE)
   t.is(retried(slow).serve(clean).view.state, 'passed')
 })
 

@@ -9,7 +9,13 @@ import {
   type Recovery
 } from '../../attribution.ts'
 import { blameKindOf, type AnalysisContext } from '../../blame.ts'
-import { leastTestWindows, mayComeAndGo, recoveryWindows, steadyMs } from './gross-failure.ts'
+import {
+  leastTestWindows,
+  mayComeAndGo,
+  recoveryWindows,
+  steadyMs,
+  leastMissingFailures
+} from './gross-failure.ts'
 import { addSamples, emptySample, type Sample } from '../../sample.ts'
 import { isClearlyBeyond, type Observation } from '../../sequential-test.ts'
 import { minBadRequests } from './signal.ts'
@@ -141,8 +147,7 @@ function checkRecovery(
   const old = isOwnFault ? signal.observe(replaced.before) : null
   if (hasRecovered(now, regression, old)) {
     // On a quiet app, a minute can pass without a failure by chance.
-    if (isTest && analysis.gross?.found && now.total * badShare(regression) < minBadRequests)
-      return pending
+    if (isTest && now.total * badShare(regression) < leastMissingFailures(analysis)) return pending
     if (isTest && failsOtherRequests(analysis, recent, settings))
       return [{ ...checked, lastingFinding: null }, 'fails-otherwise']
     if (state === 'regressed' || !mayComeAndGo(analysis, settings)) return [checked, 'recovered']

@@ -4,8 +4,8 @@ import { unmatchedRoute } from '../../../../records/measurement.ts'
 import { minRequests } from '../../../plan/analysis-settings.ts'
 import { isUserRoute } from '../../routes.ts'
 import { emptyRoute, type Sample } from '../../sample.ts'
-import { minBadRequests } from './signal.ts'
-import { addTallies, noTally, type Tally } from '../../usual.ts'
+import { minBadRequests, tolerated, type Margins } from './signal.ts'
+import { addTallies, noTally, outageShare, type Tally } from '../../usual.ts'
 
 /**
  * A scope is the name of a path, `allRoutes`, or `unmatchedRoute` for all routes together with the paths
@@ -68,15 +68,60 @@ export function errorsAfter(baseline: Sample, sample: Sample): Tallies {
 
 const usualErrors = memoize((baseline: Sample) => errorsAfter(baseline, baseline))
 
-/** The share of a scope's requests that a baseline has failed. A few requests show little. */
-export function usualShare(baseline: Sample, scope: string): number {
-  const { failed, requests } = usualErrors(baseline).get(scope) ?? noTally
+export function usualTally(baseline: Sample, scope: string): Tally {
+  return usualErrors(baseline).get(scope) ?? noTally
+}
+
+/** The errors that a baseline's version would have given for these requests, route by route. */
+export function expectedErrors(baseline: Sample, tallies: Tallies): number {
+  return [...tallies].reduce((sum, [scope, { requests }]) => {
+    const usual = isPath(scope) ? usualTally(baseline, scope) : noTally
+    return sum + (requests * usual.failed) / Math.max(1, usual.requests)
+  }, 0)
+}
+
+/** A few requests show little. */
+function usualShare({ failed, requests }: Tally): number {
   return failed / Math.max(minRequests, requests)
+}
+
+/**
+ * Shares of the requests that the old version would have served. A failure counts from `least`, and
+ * the node reacts fastest from `urgent`. A crawler can raise the errors of paths that never worked.
+ */
+const shares = {
+  routes: { least: 0.05, urgent: 0.5 },
+  path: { least: outageShare, urgent: 0.9 },
+  withNewPaths: { least: 0.5, urgent: 0.5 }
+}
+
+/** A plan can only widen these. */
+export const leastMargins: Margins = { ratio: 2, absolute: 0 }
+
+/** Those shares for one scope, with its usual failures. `mixShare` is usual for the present mix of routes. */
+export function limitsOf(
+  tally: Tally,
+  scope: string,
+  margins = leastMargins,
+  mixShare = 0
+): Readonly<Record<'usual' | 'least' | 'urgent', number>> {
+  const usual = usualShare(tally)
+  const own = shares[isPath(scope) ? 'path' : scope === allRoutes ? 'routes' : 'withNewPaths']
+  const urgent = usual + (1 - usual) * own.urgent
+  const permitted = tolerated(
+    Math.max(mixShare, tally.failed / Math.max(1, tally.requests)),
+    margins
+  )
+  return {
+    usual,
+    least: Math.min(urgent, Math.max(usual + (1 - usual) * own.least, permitted)),
+    urgent
+  }
 }
 
 /** The errors beyond those that the baseline's version would have given. */
 export function addedErrors({ failed, requests }: Tally, baseline: Sample, scope: string): number {
-  return Math.max(0, failed - Math.floor(usualShare(baseline, scope) * requests))
+  return Math.max(0, failed - Math.floor(usualShare(usualTally(baseline, scope)) * requests))
 }
 
 /** Whether the routes have at least as many errors beyond the usual as the paths that have never worked. */

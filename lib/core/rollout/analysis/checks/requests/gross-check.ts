@@ -5,15 +5,14 @@ import { hasPassed, type Analysis } from '../../analysis.ts'
 import { withFirstAnswer } from '../../attribution.ts'
 import { goesBack, type AnalysisContext } from '../../blame.ts'
 import {
-  grossFailure,
   hasFreshFailures,
   isFailingGrossly,
-  isGrossFailureDue,
   recoveryWindows,
   withGrossFinding,
   beginGrossCheck,
   followStreaks,
-  grossFormat
+  grossFormat,
+  dueFailure
 } from './gross-failure.ts'
 import { compareWithBaseline } from './measuring.ts'
 import { awaitTest, noMembers } from '../../turns.ts'
@@ -32,7 +31,9 @@ declare module '../../analysis.ts' {
 
 export const grossCheck: Check<GrossState> = {
   format,
-  begin: ({ isCompared, retried }) => ({ gross: isCompared ? beginGrossCheck(retried) : null }),
+  begin: ({ isCompared, retried }, settings) => ({
+    gross: isCompared ? beginGrossCheck(retried, settings) : null
+  }),
   observe: followStreaks,
   review: answerGrossFailure,
   isWatching: ({ gross }) => gross !== null,
@@ -50,22 +51,27 @@ function answerGrossFailure(
   window: CheckWindow,
   settings: AnalysisSettings
 ): Analysis {
-  const streak = grossFailure(before)
+  const failure = dueFailure(before, judged.state === 'regressed', settings)
   // Short outages add up to a regression on all members at once, which must take turns then too.
   const mayBecomeGross =
     isFailingGrossly(before, settings) ||
     (hasFreshFailures(before, settings) && window.durationMs > 2 * settings.windowMs)
-  if (streak === null && judged.state === 'regressed' && before.gross?.isUnsteady && mayBecomeGross)
+  if (
+    failure === null &&
+    judged.state === 'regressed' &&
+    before.gross?.isUnsteady &&
+    mayBecomeGross
+  )
     return before
-  if (streak === null || !(judged.state === 'regressed' || isGrossFailureDue(before, settings))) {
+  if (failure === null) {
     if (!before.gross?.isWaiting) return withEndOfWatch(judged, settings)
     return isFailingGrossly(before, settings) ? before : endWait(before, window.context, settings)
   }
-  const found = waitingIf(false, withGrossFinding(before, judged))
+  const found = waitingIf(false, withGrossFinding(before, failure, judged))
   const context = withOldVersion(window.context, found, settings)
   if (goesBack(found, context)) {
     // An outage that comes and goes is older than its present failure.
-    const presentMs = before.ageMs - streak.onsetMs
+    const presentMs = before.ageMs - failure[1].onsetMs
     const lastedMs = before.gross?.isUnsteady ? before.ageMs : presentMs
     const maxResultAgeMs = presentMs - recoveryWindows.allRoutes * settings.windowMs
     const symptom = { lastedMs, maxResultAgeMs, durationMs: window.durationMs }

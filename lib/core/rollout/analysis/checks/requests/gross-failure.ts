@@ -1,6 +1,7 @@
 /**
- * Finds a gross failure: most requests, or nearly all of one path, get a server error that the old
- * version did not give. That needs neither a baseline nor a statistical test, only some time.
+ * Finds a gross failure: many requests, of all routes or of one path, get a server error that the old
+ * version did not give. That needs neither a baseline nor a statistical test, only some time: the more
+ * requests fail, the less.
  */
 import { unmatchedRoute } from '../../../../records/measurement.ts'
 import { minRequests, type AnalysisSettings } from '../../../plan/analysis-settings.ts'
@@ -16,13 +17,17 @@ import {
   hasSucceededOn,
   isMostlyOnRoutes,
   isPath,
-  usualShare,
-  withoutPaths
+  withoutPaths,
+  leastMargins,
+  limitsOf,
+  usualTally,
+  expectedErrors
 } from './failure-scopes.ts'
-import { userOutcomes } from '../../routes.ts'
+import { userOutcomes, userTally } from '../../routes.ts'
 import { addSamples, emptyRoute, emptySample, sampleFormat, type Sample } from '../../sample.ts'
-import type { Signal } from './signal.ts'
-import { addTallies, noTally, type Tally } from '../../usual.ts'
+import { minBadRequests, type Signal } from './signal.ts'
+import { addTallies, noTally, isAbove, outageShare, type Tally } from '../../usual.ts'
+import { PPM } from '../../../../base/units.ts'
 import * as json from '../../../../records/json-format.ts'
 
 const streakFormat = json.struct({
@@ -30,6 +35,8 @@ const streakFormat = json.struct({
   requests: json.number,
   /** The added errors of the first window, if that was partly before the onset and is not in the tally. */
   earlier: json.number,
+  /** For all routes: the errors that are usual for the requests in the tally. */
+  expected: json.withDefault(json.number, 0),
   onsetMs: json.number,
   /** The end of the last window in which requests failed. */
   lastMs: json.number,
@@ -41,6 +48,11 @@ const streakFormat = json.struct({
 export type Streak = json.Infer<typeof streakFormat>
 
 export const grossFormat = json.struct({
+  /** The rise in errors that the plan tolerates. */
+  margins: json.withDefault(
+    json.struct({ ratio: json.number, absolute: json.number }),
+    leastMargins
+  ),
   streaks: json.map(streakFormat),
   /** The requests since a streak became notable. */
   sample: sampleFormat,
@@ -53,19 +65,31 @@ export const grossFormat = json.struct({
   /** Whether the node waits for its turn because of a gross failure. */
   isWaiting: json.boolean,
   /** The gross failure that went on when the release regressed, whichever check found that. */
-  found: json.nullable(json.struct({ scope: json.string, onsetMs: json.number }))
+  found: json.nullable(
+    json.struct({
+      scope: json.string,
+      onsetMs: json.number,
+      urgency: json.withDefault(json.number, 1)
+    })
+  )
 })
 
 export type GrossCheck = json.Infer<typeof grossFormat>
 
+type WindowTally = Pick<Streak, keyof Tally | 'expected'>
 type Entry = readonly [scope: string, streak: Streak]
 
 const minFailures = 20
-const share = { most: 0.5, nearlyAll: 0.9 }
+/** A window with more failures than this share began after the onset. */
+const wholeWindowShare = 0.9
 /** A window continues a streak with this part of the share that the streak needs. */
 const windowShare = 0.75
 /** A window with this share may have had the onset near its end. */
-const onsetShare = 0.1
+const onsetShare = 0.05
+/** The old version shares a failure if it has this part of the release's share. */
+const sharedPart = 0.1
+/** A less urgent streak often ends by chance, which does not show that a service comes and goes. */
+const steadyUrgency = 0.5
 /** So many failures shorten the windows and delay a success, and so many successes end a streak. */
 const notable = 5
 /** So many successes beside each failure do not count towards that. */
@@ -83,10 +107,12 @@ export const recoveryWindows = { usual: 6, allRoutes: 3, everyRequest: 1 }
 const windowsBesideAttempts = 6
 
 /** `retried` is the attempt before, after its test of the old version. */
-export function beginGrossCheck(retried: Analysis | null): GrossCheck {
+export function beginGrossCheck(retried: Analysis | null, settings: AnalysisSettings): GrossCheck {
   const followsOutage = retried?.confirmations === 0
   const oldBugs = followsOutage ? bugsIn(retried.control) : []
+  const ratio = Math.max(leastMargins.ratio, settings.errorRatio / 1_000)
   return {
+    margins: { ratio, absolute: settings.errorMarginPpm / PPM },
     streaks: new Map(),
     sample: emptySample,
     isUnsteady: Boolean(retried?.gross?.isUnsteady || (followsOutage && retried.gross?.found)),
@@ -99,7 +125,7 @@ export function beginGrossCheck(retried: Analysis | null): GrossCheck {
 
 /** The paths without a route that the old version has failed while its routes worked. */
 function bugsIn(old: Sample): readonly string[] {
-  if (mayHaveOnset(errorsByScope(old, () => true).get(allRoutes) ?? noTally)) return []
+  if (shareOf(errorsByScope(old, () => true).get(allRoutes)) >= sharedPart) return []
   return [...failingPathsOf(old), ...failedScopes(old).filter((one) => one === unmatchedRoute)]
 }
 
@@ -117,8 +143,10 @@ export function followStreaks(
   const beside = errorsByScope(isSplit ? window.old : emptySample, counts)
   const streaks = new Map<string, Streak>()
   for (const scope of new Set([...gross.streaks.keys(), ...tallies.keys()])) {
-    if ([scope, allRoutes].some((one) => mayHaveOnset(beside.get(one) ?? noTally))) continue
-    const tally = tallies.get(scope) ?? noTally
+    const expected = scope === allRoutes ? expectedErrors(analysis.baseline, tallies) : 0
+    const tally = { ...(tallies.get(scope) ?? noTally), expected }
+    const besideShare = Math.max(shareOf(beside.get(scope)), shareOf(beside.get(allRoutes)))
+    if (besideShare > 0 && besideShare >= sharedPart * shareOf(tally)) continue
     const streak =
       extend(scope, gross.streaks.get(scope), tally, analysis) ??
       begin(scope, tally, analysis, Math.min(window.durationMs, longestOnsetMs(settings)))
@@ -132,7 +160,10 @@ export function followStreaks(
     !streaks.has(scope) && (tallies.has(scope) || beside.has(scope))
   const hasComeAndGone = [...gross.streaks].some(
     (one) =>
-      isFailing(one, notable, analysis) && hasEnded(one[0]) && one[1].onsetMs > settings.minWarmUpMs
+      isFailing(one, notable, analysis) &&
+      urgencyOf(one, analysis) >= steadyUrgency &&
+      hasEnded(one[0]) &&
+      one[1].onsetMs > settings.minWarmUpMs
   )
   const isUnsteady = gross.isUnsteady || hasComeAndGone
   return { ...analysis, gross: { ...gross, streaks, sample, isUnsteady } }
@@ -172,49 +203,65 @@ function newErrorsOf(
     (!ignoresNewPaths || scope === allRoutes || hasSucceededOn(baseline, scope))
 }
 
-/** The shares are those of the requests that the old version would have served. */
-function neededShare(scope: string, { baseline }: Analysis): number {
-  const usual = usualShare(baseline, scope)
-  return usual + (1 - usual) * (isPath(scope) ? share.nearlyAll : share.most)
+function shareOf({ failed, requests } = noTally): number {
+  return failed === 0 ? 0 : failed / requests
 }
 
-function isFailingWindow(scope: string, { failed, requests }: Tally, analysis: Analysis): boolean {
-  return failed > windowShare * neededShare(scope, analysis) * requests
+function limitsFor(
+  [scope, { expected, requests }]: Entry,
+  { baseline, gross }: Analysis
+): ReturnType<typeof limitsOf> {
+  return limitsOf(
+    usualTally(baseline, scope),
+    scope,
+    gross?.margins,
+    expected / Math.max(1, requests)
+  )
 }
 
-function mayHaveOnset({ failed, requests }: Tally): boolean {
-  return failed > 0 && failed >= onsetShare * requests
+/** Up to 1. The time for which a failure must last is divided by it, so that the harm is the same. */
+function urgencyOf([scope, streak]: Entry, analysis: Analysis): number {
+  const { usual, urgent } = limitsFor([scope, streak], analysis)
+  return Math.min(1, (shareOf(streak) - usual) / (urgent - usual))
 }
 
 function begin(
   scope: string,
-  tally: Tally,
+  tally: WindowTally,
   { ageMs, baseline }: Analysis,
   windowMs: number
 ): Streak | null {
-  const { failed, requests } = tally
-  if (!mayHaveOnset(tally)) return null
-  const times = { onsetMs: ageMs - (windowMs * failed) / requests, lastMs: ageMs, recovered: 0 }
-  return failed > share.nearlyAll * requests
+  const share = shareOf(tally)
+  if (share < onsetShare) return null
+  const times = { onsetMs: ageMs - windowMs * share, lastMs: ageMs, recovered: 0 }
+  return share > wholeWindowShare
     ? { ...tally, ...times, earlier: 0 }
-    : { ...noTally, ...times, earlier: addedErrors(tally, baseline, scope) }
+    : { ...noTally, ...times, expected: 0, earlier: addedErrors(tally, baseline, scope) }
 }
 
 /** Null if the window ends the streak. One with few requests may have no failure by chance. */
 function extend(
   scope: string,
   streak: Streak | undefined,
-  tally: Tally,
+  tally: WindowTally,
   analysis: Analysis
 ): Streak | null {
   if (streak === undefined) return null
-  const sum = { ...streak, ...addTallies(streak, tally) }
-  if (isFailingWindow(scope, tally, analysis))
+  const sum = {
+    ...streak,
+    ...addTallies(streak, tally),
+    expected: streak.expected + tally.expected
+  }
+  const { least, urgent } = limitsFor([scope, sum], analysis)
+  const share = shareOf(streak)
+  if (shareOf(tally) > windowShare * Math.max(least, urgent * share))
     return { ...sum, lastMs: analysis.ageMs, recovered: 0 }
   if (tally.requests === 0) return streak
-  const surplus = tally.requests - tally.failed - successesPerFailure * tally.failed
-  const recovered = streak.recovered + Math.max(1, surplus)
-  return recovered < notable && isFailingWindow(scope, sum, analysis) ? { ...sum, recovered } : null
+  // The fewer requests fail, the less a success shows.
+  const weight = share === 0 ? 1 : Math.min(1, share / (1 - share))
+  const surplus = weight * (tally.requests - tally.failed) - successesPerFailure * tally.failed
+  const recovered = streak.recovered + Math.max(weight, surplus)
+  return recovered < notable && shareOf(sum) > windowShare * least ? { ...sum, recovered } : null
 }
 
 function failuresOf({ failed, earlier }: Streak): number {
@@ -226,8 +273,8 @@ function newFailuresOf([scope, streak]: Entry, { baseline }: Analysis): number {
 }
 
 function isFailing([scope, streak]: Entry, failures: number, analysis: Analysis): boolean {
-  const isMost = streak.failed > neededShare(scope, analysis) * streak.requests
-  return isMost && newFailuresOf([scope, streak], analysis) >= failures
+  const isBeyond = shareOf(streak) > limitsFor([scope, streak], analysis).least
+  return isBeyond && newFailuresOf([scope, streak], analysis) >= failures
 }
 
 /** All routes first, and then a path, which can be named. */
@@ -240,20 +287,33 @@ function streaksOf(analysis: Analysis): readonly Entry[] {
 
 /** The gross failures that go on, however briefly they have lasted. */
 function grossFailures(analysis: Analysis): readonly Entry[] {
-  // A few windows can stay below the share by chance, and the attempt before has shown it already.
-  const hasReturned = ([scope, streak]: Entry): boolean =>
-    scope === allRoutes &&
-    analysis.confirmations > 0 &&
-    (analysis.repeats?.onsetMs ?? null) !== null &&
-    newFailuresOf([scope, streak], analysis) >= minFailures &&
-    isFailingWindow(scope, streak, analysis)
   return streaksOf(analysis).filter(
-    (one) => (isFailing(one, minFailures, analysis) || hasReturned(one)) && one[1].recovered === 0
+    (one) => isFailing(one, minFailures, analysis) && one[1].recovered === 0
   )
 }
 
-export function grossFailure(analysis: Analysis): Streak | null {
-  return grossFailures(analysis)[0]?.[1] ?? null
+/**
+ * The gross failure to act on, once one has lasted long enough to test the old version. An urgent one
+ * need not last if another check `hasRegressed`.
+ */
+export function dueFailure(
+  analysis: Analysis,
+  hasRegressed: boolean,
+  settings: AnalysisSettings
+): Entry | null {
+  const { windowMs } = settings
+  const isDue = ([scope, streak]: Entry): boolean => {
+    const { onsetMs, lastMs } = streak
+    // Timers are not exact, so the limits lie between two windows.
+    if (lastMs < warmUpMs(analysis, streak, settings) + windowMs / 2) return false
+    // Requests for other paths than the routes may be a crawler's burst, which has ended.
+    const lastedMs = (scope === allRoutes ? analysis.ageMs : lastMs) - onsetMs + windowMs / 10
+    return lastedMs * urgencyOf([scope, streak], analysis) >= lastingMs(analysis, onsetMs, settings)
+  }
+  const serious = grossFailures(analysis)
+    .filter((one) => isDue(one) || urgencyOf(one, analysis) === 1)
+    .toSorted((a, b) => urgencyOf(b, analysis) - urgencyOf(a, analysis))
+  return hasRegressed || serious.some(isDue) ? (serious[0] ?? null) : null
 }
 
 /** Whether requests have begun to fail, so that the next window must be short. */
@@ -272,20 +332,6 @@ export function isFailingGrossly(analysis: Analysis, settings: AnalysisSettings)
 
 function isFresh({ lastMs }: Streak, { ageMs }: Analysis, settings: AnalysisSettings): boolean {
   return ageMs - lastMs <= settings.watchWindowMs
-}
-
-/** Whether a gross failure has lasted long enough to test the old version. */
-export function isGrossFailureDue(analysis: Analysis, settings: AnalysisSettings): boolean {
-  const { ageMs } = analysis
-  const { windowMs } = settings
-  return grossFailures(analysis).some(([scope, streak]) => {
-    const { onsetMs, lastMs } = streak
-    // Timers are not exact, so the limits lie between two windows.
-    if (lastMs < warmUpMs(analysis, streak, settings) + windowMs / 2) return false
-    // Requests for other paths than the routes may be a crawler's burst, which has ended.
-    const untilMs = scope === allRoutes ? ageMs : lastMs
-    return untilMs - onsetMs + windowMs / 10 >= lastingMs(analysis, onsetMs, settings)
-  })
 }
 
 /** Only a later attempt can fail a release, so it gives a bad start the longest warm-up. */
@@ -339,6 +385,23 @@ export function leastTestWindows(analysis: Analysis, settings: AnalysisSettings)
   return recoveryWindows[scope === allRoutes ? 'allRoutes' : 'usual']
 }
 
+/** So many failures must be missing on the old version. A lower share needs more, or chance would decide. */
+export function leastMissingFailures({ gross }: Analysis): number {
+  return gross?.found ? Math.min(minFailures, minBadRequests / gross.found.urgency) : 0
+}
+
+/**
+ * Whether the old version fails about as many requests as the release did, and has never been seen to
+ * fail fewer. A high share is taken for an outage until it `hasLasted`.
+ */
+export function showsUsualErrors(analysis: Analysis, hasLasted: boolean): boolean {
+  const { gross, baseline, control, canary } = analysis
+  const old = userTally(control)
+  if ((gross?.found?.urgency ?? 1) === 1 || old.requests < minRequests) return false
+  if (isAbove(old, userTally(baseline)) || isAbove(userTally(canary), old)) return false
+  return hasLasted || shareOf(old) < outageShare
+}
+
 function hasReturnedAtAnotherAge(analysis: Analysis, settings: AnalysisSettings): boolean {
   const { confirmations, gross } = analysis
   if (confirmations === 0 || !gross?.found) return false
@@ -371,18 +434,21 @@ export function resemblesOutage(analysis: Analysis, settings: AnalysisSettings):
 }
 
 /**
- * Makes the gross failure of `before` the finding. If `judged`, which follows from the same window, has
+ * Makes a gross failure of `before` the finding. If `judged`, which follows from the same window, has
  * already regressed in another check, that finding stays.
  */
-export function withGrossFinding(before: Analysis, judged: Analysis): Analysis {
-  const [failure] = grossFailures(before)
-  if (failure === undefined || before.gross === null) return judged
+export function withGrossFinding(before: Analysis, failure: Entry, judged: Analysis): Analysis {
+  if (before.gross === null) return judged
   const [failing, { onsetMs }] = failure
   const { sample } = before.gross
   // That scope includes the routes, and can pass the needed share before they do.
   const isOnRoutes = failing === unmatchedRoute && isMostlyOnRoutes(sample, before.baseline)
   const scope = isOnRoutes ? allRoutes : failing
-  const gross = { ...before.gross, sample: emptySample, found: { scope, onsetMs } }
+  const gross = {
+    ...before.gross,
+    sample: emptySample,
+    found: { scope, onsetMs, urgency: urgencyOf(failure, before) }
+  }
   const isNewPath = scope !== allRoutes && !sample.routes.has(scope)
   const isNamed = judged.finding?.kind === 'new-paths' && isNewPath && isPath(scope)
   if (judged.state === 'regressed' && !isNamed) return { ...judged, gross }

@@ -313,7 +313,7 @@ function conclude(
     return isOver ? compareWithBaseline(analysis, settings) : analysis
   // Without a baseline, a few successes show that a gross failure has not returned.
   const { good } = userOutcomes(canary)
-  const isRefuted = repeatsGrossFailure(analysis) && good >= minRequests
+  const isRefuted = repeatsGrossFailure(analysis) && good >= minRequests && windows >= minWindows
   const isUntried = repeatsGrossFailure(analysis) && good < minBadRequests
   const mayGiveUp =
     settings.policy !== 'require' && (isOver || isRefuted || mayEndUnmeasured(analysis, settings))

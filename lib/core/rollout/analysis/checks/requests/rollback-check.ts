@@ -5,22 +5,23 @@
 import { MINUTE, SECOND } from '../../../../base/units.ts'
 import type { NodeFaults } from '../../../../records/node-faults.ts'
 import type { Analysis } from '../../analysis.ts'
-import { hasWorked, isUserRoute, lostOf, sumRoutes, userTally } from '../../routes.ts'
+import { hasWorked, isUserRoute, lostOf, sumRoutes, userTally, tallyOf } from '../../routes.ts'
 import type { Sample } from '../../sample.ts'
+import { allRoutes, limitsOf } from './failure-scopes.ts'
+import { addTallies, isAbove, minRise, noTally, type Tally } from '../../usual.ts'
 
 export type RollbackCheck =
   | { readonly kind: 'works' | 'pending' }
   | { readonly kind: 'breaks'; readonly failed: number; readonly requests: number }
 
-const minFailures = 5
 /** How long a node that is usually busy waits for its first answers. A request that hangs counts late. */
 const firstAnswersMs = 25 * SECOND
-/** How long fewer failures than `minFailures` keep the result open. */
+/** How long failures that chance could explain keep the result open. */
 const fewFailuresMs = MINUTE
 
 /**
- * `windows` are the latest requests of the rollback, oldest first. Only the routes that the replaced
- * version served count, and no 4xx, since the old files lack the routes that came later.
+ * `windows` are the latest requests of the rollback, oldest first. The routes that the replaced
+ * version served count, together and one by one, and no 4xx, since the old files lack the routes that came later.
  */
 export function checkRollback(
   { baseline, replaced }: Pick<Analysis, 'baseline' | 'replaced'>,
@@ -28,20 +29,34 @@ export function checkRollback(
   ageMs: number
 ): RollbackCheck {
   const before = replaced?.before ?? baseline
-  const served = [...before.routes].filter(([name, one]) => isUserRoute(name) && hasWorked(one))
-  const count = (samples: readonly Sample[]) =>
-    sumRoutes(samples.flatMap((one) => served.flatMap(([name]) => one.routes.get(name) ?? [])))
-  if (replaced !== undefined && failsMost(userTally(before))) return { kind: 'works' }
-  const [all, latest] = [count(windows), count(windows.slice(-1))]
-  const failed = lostOf(all)
-  const requests = failed + all.successes
-  // Failures that have ended were those of a cold start.
-  if (failsMost({ failed, requests }) && lostOf(latest) >= latest.successes) {
-    if (failed >= minFailures) return { kind: 'breaks', failed, requests }
-    return { kind: ageMs < fewFailuresMs ? 'pending' : 'works' }
+  const served = [...before.routes].flatMap(([name, one]) =>
+    isUserRoute(name) && hasWorked(one) ? name : []
+  )
+  const count = (names: readonly string[], samples: readonly Sample[]): Tally => {
+    const sum = sumRoutes(
+      samples.flatMap(({ routes }) => names.flatMap((name) => routes.get(name) ?? []))
+    )
+    return { failed: lostOf(sum), requests: lostOf(sum) + sum.successes }
   }
-  const isBusy = count([before]).successes * firstAnswersMs > before.durationMs
-  return { kind: requests === 0 && isBusy && ageMs < firstAnswersMs ? 'pending' : 'works' }
+  const [old, all] = [userTally(before), count(served, windows)]
+  if (replaced !== undefined && (failsMost(old) || isAbove(old, all))) return { kind: 'works' }
+  const failing = [allRoutes, ...served].flatMap((scope) => {
+    const names = scope === allRoutes ? served : [scope]
+    const usual = names.reduce((sum, name) => addTallies(sum, tallyOf(before, name)), noTally)
+    const [now, latest] = [count(names, windows), count(names, windows.slice(-1))]
+    const { least } = limitsOf(usual, scope)
+    // Failures that have ended were those of a cold start.
+    if (now.failed <= least * now.requests || latest.failed < least * latest.requests) return []
+    const isMost = scope === allRoutes && failsMost(now)
+    const isClear = isAbove(now, usual) || (isMost && now.failed >= minRise.failed)
+    return isClear || isMost || latest.failed > 0 ? { now, isClear } : []
+  })
+  const broken = failing.find(({ isClear }) => isClear)
+  if (broken !== undefined) return { kind: 'breaks', ...broken.now }
+  if (failing.length > 0) return { kind: ageMs < fewFailuresMs ? 'pending' : 'works' }
+  const { failed, requests } = count(served, [before])
+  const isBusy = (requests - failed) * firstAnswersMs > before.durationMs
+  return { kind: all.requests === 0 && isBusy && ageMs < firstAnswersMs ? 'pending' : 'works' }
 }
 
 /** Whether most of these nodes fail most of their requests, or have no working app. */
