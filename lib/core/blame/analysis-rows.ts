@@ -19,12 +19,16 @@ export const measuredSignals = [
 /** Signals that an intended change can also cause. `failure-words` are in any other line. */
 export const guessedSignals = ['idle', 'failure-words', 'resources'] as const
 
+/** Signals that only ever block a rollout. `redirects`: most requests that got content are redirected. */
+export const blockingSignals = ['redirects'] as const
+
 /** `new-paths` are server errors on paths that have never worked: a broken new page, or a crawler.
  * `cut-off`: the node has lost its peers, for which its check has rows of its own. */
 export type BlameSignal =
   | (typeof measuredSignals | typeof guessedSignals)[number]
   | 'new-paths'
   | 'cut-off'
+  | (typeof blockingSignals)[number]
 
 /** `analysisFacts` in `rollout/analysis/blame.ts` computes them. */
 export interface AnalysisFacts {
@@ -231,11 +235,30 @@ export const analysisRows: readonly AnalysisRow[] = [
   },
   {
     name: 'lost-with-rollback',
-    when: { signal: ['idle', 'refusals', 'latency', 'new-paths'], isRollback: true },
+    when: {
+      signal: ['idle', 'refusals', 'latency', 'new-paths', ...blockingSignals],
+      isRollback: true
+    },
     action: 'continue',
     fault: 'unknown',
     explanation:
       'A rollback gives up the jobs, routes and speed that a later version brought, so their loss does not count.'
+  },
+  {
+    name: 'no-block-of-hotfix',
+    when: { signal: blockingSignals, isHotfix: true },
+    action: 'continue',
+    fault: 'unknown',
+    explanation:
+      'The finding could only delay the hotfix, which replaces a harmful version, so it does not count.'
+  },
+  {
+    name: 'only-blocks',
+    when: { signal: blockingSignals },
+    action: 'ask',
+    fault: 'unknown',
+    explanation:
+      'The finding may be intended or have another cause, so the node blocks the rollout and asks the signers.'
   },
   ...whileNewVersionServes,
   {

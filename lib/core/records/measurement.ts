@@ -31,7 +31,7 @@ export const unansweredAfterMs = 5_000
 export interface RouteCounts {
   /** Complete answers below status 400, and streams that have begun. Falls when one breaks. */
   readonly successes: number
-  /** 5xx, a gRPC status that blames the server, and dropped or truncated answers. */
+  /** 5xx, a gRPC status that blames the server, dropped or truncated answers, and loops of redirects. */
   readonly failures: number
   /** 4xx, a gRPC status that blames the client, and 200 without a body. */
   readonly refusals: number
@@ -43,6 +43,8 @@ export interface RouteCounts {
   readonly latency: readonly number[]
   /** The failures that were first counted as successes: streams that broke. Absent if none were. */
   readonly broken?: number | undefined
+  /** The successes that sent the client elsewhere. Absent if none did, and with a launcher of 0.34.0. */
+  readonly redirects?: number | undefined
   /** The failures and refusals that had a gRPC status. Absent if none had. */
   readonly grpc?: GrpcCounts | undefined
   /** Only on `unmatchedRoute`. Absent if it has no failures, and with a launcher before 0.34.0. */
@@ -61,7 +63,10 @@ export const failingPathsMax = 16
 export type RouteTotals = Readonly<Record<string, RouteCounts>>
 
 /** The sums over all routes. */
-export type OutcomeTotals = Omit<RouteCounts, 'late' | 'latency' | 'broken' | 'grpc' | 'paths'>
+export type OutcomeTotals = Omit<
+  RouteCounts,
+  'late' | 'latency' | 'broken' | 'redirects' | 'grpc' | 'paths'
+>
 
 /** Collects requests for paths that never worked, such as a scanner's. It has no successes. */
 export const unmatchedRoute = 'unmatched'

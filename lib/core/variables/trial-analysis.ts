@@ -31,7 +31,8 @@ export const variablesContext: AnalysisContext = {
   isOutageFix: false,
   widenAgeMs: Infinity,
   failsOnOldNodes: false,
-  accepted: [],
+  // New values may log everybody out.
+  accepted: ['redirects'],
   isHotfix: false,
   isRollback: false,
   hasReleaseCommand: false

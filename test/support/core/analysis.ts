@@ -192,6 +192,7 @@ export function scale(counts: RouteCounts, times: number): RouteCounts {
     refusals: times * counts.refusals,
     unanswered: times * counts.unanswered,
     late: times * counts.late,
+    ...(counts.redirects && { redirects: times * counts.redirects }),
     latency: counts.latency.map((count) => times * count)
   }
 }

@@ -10,7 +10,8 @@ export const findingKinds = [
   'failure-words',
   'error-output',
   'dropped-connections',
-  'resource-use'
+  'resource-use',
+  'redirects'
 ] as const
 export type FindingKind = (typeof findingKinds)[number]
 

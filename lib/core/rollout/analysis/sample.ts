@@ -87,7 +87,7 @@ export function addRouteCounts(a: RouteCounts, b: RouteCounts): RouteCounts {
     unanswered: a.unanswered + b.unanswered,
     late: a.late + b.late,
     latency: addHistograms(a.latency, b.latency),
-    ...brokenField((a.broken ?? 0) + (b.broken ?? 0))
+    ...rareCounts(a, b, 1)
   }
   const all = (a.paths ?? b.paths) ? { ...sum, paths: combinePaths(a.paths, b.paths, 1) } : sum
   return (a.grpc ?? b.grpc) ? { ...all, grpc: combineGrpcCounts(a.grpc, b.grpc, 1) } : all
@@ -106,8 +106,15 @@ function combinePaths(a: FailingPaths = {}, b: FailingPaths = {}, sign: 1 | -1):
   return Object.fromEntries(worst.slice(0, failingPathsMax))
 }
 
-function brokenField(broken: number): Pick<RouteCounts, 'broken'> {
-  return broken > 0 ? { broken } : {}
+/** The sum or the difference of the counts that are left out while they are zero. */
+function rareCounts(
+  a: RouteCounts,
+  b: RouteCounts,
+  sign: 1 | -1
+): Pick<RouteCounts, 'broken' | 'redirects'> {
+  const broken = (a.broken ?? 0) + sign * (b.broken ?? 0)
+  const redirects = (a.redirects ?? 0) + sign * (b.redirects ?? 0)
+  return { ...(broken > 0 && { broken }), ...(redirects > 0 && { redirects }) }
 }
 
 function addRoutes(a: Sample['routes'], b: Sample['routes']): Sample['routes'] {
@@ -184,7 +191,7 @@ function routesBetween(before: RouteTotals, after: RouteTotals): Sample['routes'
       failures: increase('failures'),
       refusals: increase('refusals'),
       unanswered: increase('unanswered'),
-      ...brokenField((totals.broken ?? 0) - (old.broken ?? 0))
+      ...rareCounts(totals, old, -1)
     }
     const answered = outcomes.successes + outcomes.failures + outcomes.refusals
     if (answered + outcomes.unanswered === 0) continue
@@ -222,6 +229,7 @@ const routeFormat = json.object<RouteCounts>({
   unanswered: ['unanswered', json.count],
   late: ['late', json.count],
   broken: ['broken', json.optional(json.count)],
+  redirects: ['redirects', json.optional(json.count)],
   latency: ['latency', shortHistogram],
   grpc: ['grpc', json.optional(json.record(json.count))],
   paths: [

@@ -55,7 +55,8 @@ const signalsOfKind: Readonly<Record<FindingKind, readonly BlameSignal[]>> = {
   'failure-words': ['failure-words'],
   'error-output': ['error-lines', 'failure-words'],
   'dropped-connections': ['connections'],
-  'resource-use': ['resources']
+  'resource-use': ['resources'],
+  redirects: ['redirects']
 }
 
 export function analysisContext(attempt: Attempt, sources: Sources): AnalysisContext {

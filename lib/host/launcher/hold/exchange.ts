@@ -1,4 +1,10 @@
-import { hasResponseBody, isLocalRequest, keepsConnection, type Head } from '../http/head.ts'
+import {
+  headersOf,
+  hasResponseBody,
+  isLocalRequest,
+  keepsConnection,
+  type Head
+} from '../http/head.ts'
 import { MeasuredRequest } from '../measure/measured-request.ts'
 import { MeasuredStream } from '../measure/measured-stream.ts'
 import type { RequestMeter } from '../measure/request-meter.ts'
@@ -10,6 +16,7 @@ import type { ClientConnection, ClientListener } from './client-connection.ts'
 import { Fields, interimHead, requestHead, responseHead } from './headers.ts'
 import { isCongested, Output } from './output.ts'
 import { bufferedBytesMax, type Request } from './request.ts'
+import { isRedirect } from '../measure/redirects.ts'
 
 interface ExchangeOptions {
   readonly backend: Backend
@@ -249,6 +256,8 @@ export class Exchange implements Transfer, ClientListener, AppListener {
       return false
     }
     this.#onAnswered(head.status, fields.contentType)
+    if (isRedirect(head.status))
+      this.#measured?.redirected(headersOf(request.head), headersOf(head), batchTimeMs())
     // A client that waits for 100 Continue may or may not send its body now.
     const mayWait = request.fields.expect !== null && !this.#isContinued
     if (mayWait) request.keepAlive &&= request.isComplete

@@ -22,6 +22,10 @@ export function headerOf({ headers }: Head, name: string): string | null {
   return null
 }
 
+export function headersOf(head: Head): (name: string) => string | null {
+  return (name) => headerOf(head, name)
+}
+
 /** Whether a response with this status to a request with this method can have a body. */
 export function hasResponseBody(method: string, status: number): boolean {
   return status >= 200 && status !== 204 && status !== 304 && method !== 'HEAD'

@@ -1,4 +1,5 @@
 import {
+  headersOf,
   hasResponseBody,
   headerOf,
   isLocalRequest,
@@ -11,9 +12,11 @@ import { bytesOf, type Chunk } from '../socket-io.ts'
 import { MeasuredRequest } from './measured-request.ts'
 import type { Activity, ProtocolObserver } from './protocol-observer.ts'
 import type { RequestMeter } from './request-meter.ts'
+import { isRedirect } from './redirects.ts'
 
 interface PendingRequest {
   readonly measured: MeasuredRequest
+  readonly head: Head
   readonly keepAlive: boolean
   isComplete: boolean
 }
@@ -146,7 +149,7 @@ export class Http1Observer implements ProtocolObserver {
     else {
       const measured = new MeasuredRequest(this.#meter, method, url, this.#nowMs)
       measured.isLocal = this.#isLocal ??= isLocalRequest(head)
-      this.#incoming = { measured, keepAlive, isComplete: false }
+      this.#incoming = { measured, head, keepAlive, isComplete: false }
       this.#pending.push(this.#incoming)
     }
     return true
@@ -173,6 +176,8 @@ export class Http1Observer implements ProtocolObserver {
     // A whole response is no stream, whatever its type.
     const isWhole = head instanceof SimpleMessage
     measured.answered(status, isWhole ? '' : (headerOf(head, 'content-type') ?? ''), this.#nowMs)
+    if (isRedirect(status))
+      measured.redirected(headersOf(request.head), headersOf(head), this.#nowMs)
     this.#keepAlive = request.keepAlive && keepsConnection(method, head)
     this.#isTunnel = status === 101 || (method === 'CONNECT' && status < 300)
     if (status === 101) this.isUpgradedToHttp2 = headerOf(head, 'upgrade') === 'h2c'

@@ -3,6 +3,7 @@ import { latencyBucket } from '../../../core/records/measurement.ts'
 import { outcomeOfGrpcStatus, outcomeOfStatus, outcomes, type RequestOutcome } from './outcomes.ts'
 import { requestKey } from './path-segments.ts'
 import { PendingOutcome, stallMs } from './pending-outcome.ts'
+import type { HeaderOf } from './redirects.ts'
 import type { RequestMeter } from './request-meter.ts'
 
 const eventStream = /^text\/event-stream/i
@@ -18,17 +19,20 @@ export class MeasuredRequest {
   /** It comes from a client on this machine. */
   isLocal = false
   readonly method: string
+  readonly #target: string
   readonly #meter: RequestMeter
   readonly #outcome: PendingOutcome
   #isSent = false
   #sentMs: number
   #hasBody = false
   #isGrpc = false
+  #isLoop = false
   #blockedMs: number | null = null
   #hasClientStalled = false
 
   constructor(meter: RequestMeter, method: string, target: string, nowMs: number) {
     this.method = method
+    this.#target = target
     this.#meter = meter
     this.#sentMs = nowMs
     this.#outcome = new PendingOutcome(meter, requestKey(method, target), nowMs)
@@ -61,6 +65,12 @@ export class MeasuredRequest {
       (status === 200 &&
         (this.method === 'CONNECT' || (contentType !== '' && eventStream.test(contentType))))
     if (this.isLongLived) this.#outcome.end(outcomes.success, nowMs)
+  }
+
+  /** The response is a redirect. A form that is sent to its own address is no loop. */
+  redirected(request: HeaderOf, response: HeaderOf, nowMs: number): void {
+    if (this.method !== 'GET' && this.method !== 'HEAD') return
+    this.#isLoop = this.#meter.redirects.closesLoop(this.#target, request, response, nowMs)
   }
 
   /** The response is that of a gRPC call, whose status follows in the trailers. */
@@ -128,7 +138,7 @@ export class MeasuredRequest {
   }
 
   get #outcomeSoFar(): RequestOutcome {
-    return outcomeOfStatus(this.status, this.#hasBody)
+    return this.#isLoop ? outcomes.failure : outcomeOfStatus(this.status, this.#hasBody)
   }
 
   /** Some gRPC servers send their head before they begin to work. */

@@ -1,7 +1,10 @@
 /** How a request or connection ended, in a form that is cheap to send between processes. */
 import { isGrpcServerFault } from '../../../core/records/grpc-status.ts'
+import { isRedirect } from './redirects.ts'
 
 export const outcomes = {
+  /** A success that sends the client elsewhere. A launcher of 0.34.0 takes this number for a success too. */
+  redirect: -1,
   success: 0,
   /** A success with status 200 and a body. */
   content: 1,
@@ -58,6 +61,7 @@ export function replay(batch: OutcomeBatch, sink: OutcomeSink, nowMs: number): v
 
 export function outcomeOfStatus(status: number, hasBody: boolean): RequestOutcome {
   if (status === 200) return hasBody ? outcomes.content : outcomes.empty
+  if (isRedirect(status)) return outcomes.redirect
   if (status < 400 || status > 599) return outcomes.success
   if (status >= 500) return outcomes.failure
   return status === 404 ? outcomes.notFound : outcomes.refusal

@@ -6,6 +6,7 @@ import {
 } from '../../../core/records/measurement.ts'
 import { ActiveList, type Listed } from '../active-list.ts'
 import type { OutcomeSink } from './outcomes.ts'
+import { RedirectLoops } from './redirects.ts'
 
 /** A request or connection whose outcome is not known yet. */
 export interface OpenRequest extends Listed {
@@ -26,6 +27,7 @@ export class RequestMeter<Sink extends OutcomeSink = OutcomeSink> {
   counters = zeroCounts()
   streams = zeroStreams()
   readonly open = new ActiveList<OpenRequest>()
+  readonly redirects = new RedirectLoops()
   #unreadable: UnmeasuredReason | null = null
 
   constructor(outcomes: Sink) {

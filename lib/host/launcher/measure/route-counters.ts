@@ -25,6 +25,7 @@ class Counts {
   late = 0
   readonly latency: number[] = []
   declare broken?: number
+  declare redirects?: number
   declare grpc?: Record<string, number>
 }
 
@@ -131,6 +132,7 @@ export class RouteCounters implements OutcomeSink {
     if (counts === null) return null
     add(counts, outcome, bucket)
     add(this.#totals, outcome, 0)
+    if (outcome === outcomes.redirect) counts.redirects = (counts.redirects ?? 0) + 1
     return counts
   }
 

@@ -9,6 +9,7 @@ import { verifyCheck } from './verify.ts'
 import type { Analysis, CheckStates } from '../analysis.ts'
 import type { AttemptStart, Check, CheckWindow, Regressions } from './check.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
+import { redirectCheck } from './redirects.ts'
 
 /** An earlier check's finding takes precedence. That of requests comes last, since it gives the pass. */
 export const checks: readonly Check[] = [
@@ -17,6 +18,7 @@ export const checks: readonly Check[] = [
   grossCheck,
   declaredCheck,
   resourceCheck,
+  redirectCheck,
   processCheck,
   requestCheck
 ]
