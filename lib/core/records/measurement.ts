@@ -166,6 +166,20 @@ export interface AppMeasurement {
   readonly metrics: Readonly<Record<string, MetricTotals>>
 }
 
+/** The last run of a scheduled job that has ended on this node. */
+export interface JobRun {
+  readonly name: string
+  readonly release: string
+  readonly dueMs: number
+  readonly hasFailed: boolean
+}
+
+export interface ScheduledJobs {
+  /** The names of those whose last run succeeded, here or on the node that had them. */
+  readonly workingJobs: readonly string[]
+  readonly jobRuns: readonly JobRun[]
+}
+
 /** Sends a random share of the traffic to one slot and the rest to the other. */
 export interface TrafficSplit {
   readonly slot: 'a' | 'b'

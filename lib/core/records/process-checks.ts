@@ -5,7 +5,7 @@ import { text, uint } from './codec/primitives.ts'
 
 /**
  * In the order of their bits. `measuring` stands for requests whose comparison has no result yet.
- * `schedule` marks a scheduled job, whose runs judge no release.
+ * `schedule` marks a scheduled job, whose failed runs can only block a rollout.
  */
 export const checkNames = [
   'requests',
@@ -31,7 +31,7 @@ const checkTexts: Readonly<Record<CheckName, string>> = {
   verify: 'verify.run',
   peers: 'verify.peer',
   probe: 'a probe',
-  schedule: 'nothing (a scheduled job)'
+  schedule: 'its runs, if any were due'
 }
 
 /** Completes "judged by". */

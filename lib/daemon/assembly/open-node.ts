@@ -323,6 +323,7 @@ function faultDeps(
 ) {
   const { clock, authority } = context
   return {
+    scheduledJobs: () => processes.jobs,
     processFaults: () => ({
       ...processes.faults,
       ...deployer.folders.command.fault,

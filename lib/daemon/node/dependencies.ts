@@ -16,7 +16,7 @@ import type { Pointer } from '../../core/records/current-pointer.ts'
 import type { DataFormat } from '../../core/records/authority/data-format.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import type { VerifyPort } from '../../core/rollout/analysis/checks/verify.ts'
-import type { TrafficPort } from '../../core/records/measurement.ts'
+import type { ScheduledJobs, TrafficPort } from '../../core/records/measurement.ts'
 import type { ZoneOffset } from '../../core/rollout/state/maintenance-windows.ts'
 import type { KeyPair } from '../../core/trust/keys.ts'
 import type { GroupPort } from './stop-guard/group-port.ts'
@@ -105,6 +105,7 @@ export interface NodeDeps {
   readonly readings?: MetricHistory
   /** Request and resource counters of the running versions, and the split between them. */
   readonly traffic?: TrafficPort
+  readonly scheduledJobs?: () => ScheduledJobs
   /** Runs a release's `verify` command. Without it, the node ignores that command. */
   readonly verifyCommand?: VerifyPort
   /** Whether the installed release has a down migration to the previous one. Default: false. */

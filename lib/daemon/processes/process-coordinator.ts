@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import type { JobRun, ScheduledJobs } from '../../core/records/measurement.ts'
 import { compare, equal, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
 import { orNull } from '../../core/base/errors.ts'
 import type { Clock, Disk, Log } from '../../core/base/ports.ts'
@@ -75,6 +76,8 @@ export class ProcessCoordinator {
   readonly #deps: CoordinatorDeps
   readonly #path: string
   readonly #elections = new Map<string, Election>()
+  /** The launcher forgets a run when the next one starts. */
+  readonly #endedRuns = new Map<string, JobRun>()
   #records: Record<string, RunRecord> | null = null
   #started = new Map<string, readonly number[]>()
   #saved = ''
@@ -111,6 +114,13 @@ export class ProcessCoordinator {
     return { heartbeat, processes }
   }
 
+  get jobs(): ScheduledJobs {
+    const working = Object.entries(this.#records ?? {}).filter(
+      ([, { hasHistory, fault }]) => hasHistory && fault === 'none'
+    )
+    return { workingJobs: working.map(([name]) => name), jobRuns: [...this.#endedRuns.values()] }
+  }
+
   get running(): RunningProcesses | undefined {
     return runningProcesses(this.#deps.monitor.view.instances, this.#deps.clock.wallMs())
   }
@@ -140,6 +150,10 @@ export class ProcessCoordinator {
     const polls = names.filter((name) => this.#advanceElection(name, single.includes(name)))
     const elected = single.filter((name) => this.#mayRun(name))
     if (elected.length + monitor.view.elected.length > 0) await monitor.elect(elected, leaseMs)
+    for (const { name, release, dueMs, status, failure } of monitor.view.instances) {
+      if (dueMs !== null && status === 'ended')
+        this.#endedRuns.set(name, { name, release, dueMs, hasFailed: failure !== null })
+    }
     const records: Record<string, RunRecord> = {}
     for (const spec of specs) {
       if (spec.schedule === null) continue

@@ -3,7 +3,11 @@ import { assert } from '../../../lib/core/base/assert.ts'
 import { SECOND } from '../../../lib/core/base/units.ts'
 import { withPace } from '../../../lib/core/records/authority/pace-extension.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
-import { latencyBucket, type RouteCounts } from '../../../lib/core/records/measurement.ts'
+import {
+  latencyBucket,
+  type RouteCounts,
+  type JobRun
+} from '../../../lib/core/records/measurement.ts'
 import {
   noPrecedent,
   type Analysis,
@@ -62,6 +66,7 @@ export interface Behaviour {
   /** By name, for a window of any length. */
   readonly workers?: (durationMs: number) => Readonly<Record<string, Activity>>
   readonly hasOldWorkers?: boolean
+  readonly jobRuns?: readonly JobRun[]
 }
 
 export class AnalysedNode {
@@ -70,6 +75,7 @@ export class AnalysedNode {
   context: Partial<AnalysisContext> | null = null
   /** For a rollback, the earlier releases with its files. */
   returnsTo: readonly string[] = []
+  workingJobs: readonly string[] = []
   readonly #settings: AnalysisSettings
   #running = 'old'
   #upgrades = 0
@@ -104,6 +110,7 @@ export class AnalysedNode {
       running: newRelease,
       upgrade,
       returnsTo: this.returnsTo,
+      workingJobs: this.workingJobs,
       isWidened: this.context?.isWidened === true,
       precedent: () => ({ isFirstStage, isFirstNode })
     })
@@ -132,7 +139,7 @@ export class AnalysedNode {
     return this
   }
 
-  #step({ routes = {}, sample, usage, workers, hasOldWorkers }: Behaviour): void {
+  #step({ routes = {}, sample, usage, workers, hasOldWorkers, jobRuns = [] }: Behaviour): void {
     const { attempt } = this.canary
     const durationMs = this.windowMs
     const times = durationMs / 10_000
@@ -163,6 +170,7 @@ export class AnalysedNode {
         workers ? [[this.#running, new Map(Object.entries(workers(durationMs)))]] : []
       ),
       hasOldWorkers: hasOldWorkers === true,
+      jobRuns,
       context: this.#context()
     }
     this.nowMs += durationMs

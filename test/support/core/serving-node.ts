@@ -11,7 +11,10 @@ import {
   sampleBetween
 } from '../../../lib/core/rollout/analysis/sample.ts'
 import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
-import { analysisSettings } from '../../../lib/core/rollout/plan/analysis-settings.ts'
+import {
+  analysisSettings,
+  type AnalysisSettings
+} from '../../../lib/core/rollout/plan/analysis-settings.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { RouteTable } from '../../../lib/host/launcher/measure/route-table.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'

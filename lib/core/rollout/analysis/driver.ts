@@ -5,7 +5,7 @@
 import { memoize } from '../../base/memoize.ts'
 import { cached } from '../../base/once.ts'
 import { nextAttempt, noAttempts } from '../../blame/attempts.ts'
-import { unmatchedRoute } from '../../records/measurement.ts'
+import { unmatchedRoute, type ScheduledJobs } from '../../records/measurement.ts'
 import {
   asksAboutRegression,
   hasPassed,
@@ -86,7 +86,7 @@ export interface Canary extends Histories {
 
 export const emptyCanary: Canary = { history: [], usage: [], activities: [], attempt: null }
 
-export interface Installation {
+export interface Installation extends Partial<Pick<ScheduledJobs, 'workingJobs'>> {
   readonly running: string | null
   /** The upgrade that installed the running version, if there was one and its plan is known. */
   readonly upgrade: (Upgrade & { readonly settings: AnalysisSettings }) | null
@@ -105,7 +105,7 @@ export interface Installation {
 }
 
 /** What each release did since the previous reading. */
-export interface TrafficWindow {
+export interface TrafficWindow extends Partial<Pick<ScheduledJobs, 'jobRuns'>> {
   readonly durationMs: number
   readonly samples: ReadonlyMap<string, Sample>
   readonly usage?: ReadonlyMap<string, Usage>
@@ -203,6 +203,7 @@ function beginAttempt(
       isUnmeasured: userOutcomes(then.usual).good < minRequests,
       usage: samplesOf(past.usage, reference),
       activities: worked,
+      workingJobs: (isCompared && installation.workingJobs) || [],
       verifies,
       declaration: declaration && { wanted: declaration, old }
     }
@@ -303,6 +304,7 @@ function runChecks(attempt: Attempt, traffic: JudgedWindow, settings: AnalysisSe
     sample: serving === attempt.release ? sample : old,
     usage: traffic.usage?.get(serving),
     activities: traffic.activities?.get(serving),
+    jobRuns: traffic.jobRuns?.filter(({ release }) => release === serving) ?? [],
     hasOldWorkers: traffic.hasOldWorkers === true,
     answers: traffic.answers,
     context: traffic.context
@@ -352,6 +354,7 @@ const noInputs: Omit<AttemptStart, 'retried'> = {
   isUnmeasured: false,
   usage: [],
   activities: [],
+  workingJobs: [],
   verifies: false,
   declaration: null
 }

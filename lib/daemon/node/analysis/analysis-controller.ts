@@ -81,7 +81,7 @@ import { followContact } from './contact.ts'
 import { recordFinding } from './finding-record.ts'
 import { followBaselines } from './kept-baselines.ts'
 import { trafficPace } from './traffic-pace.ts'
-import { TrafficSampler } from './traffic-sampler.ts'
+import { noTraffic, TrafficSampler } from './traffic-sampler.ts'
 import { TrialAnalyser } from './trial-analyser.ts'
 import { TurnKeeper } from './turn-keeper.ts'
 import { VerifyRunner } from './verify-runner.ts'
@@ -93,11 +93,6 @@ const idleSampleMs = 30 * SECOND
 const workerSampleMs = 10 * SECOND
 const idleSaveMs = 5 * MINUTE
 
-const noTraffic: TrafficPort = {
-  read: () => Promise.resolve({ apps: [], split: null }),
-  split: () => Promise.resolve(false)
-}
-
 interface AnalysisControllerDeps {
   readonly ports: NodePorts
   readonly services: Pick<
@@ -107,6 +102,7 @@ interface AnalysisControllerDeps {
     | 'pool'
     | 'gossip'
     | 'traffic'
+    | 'scheduledJobs'
     | 'canMigrateDown'
     | 'verifyCommand'
     | 'peers'
@@ -444,6 +440,7 @@ export class AnalysisController {
     const settings = policy && (isCanary || isFirstInstall) ? analysisSettings(policy) : null
     const isUpgrade = release !== null && previous !== undefined && settings !== null
     return {
+      ...services.scheduledJobs?.(),
       running: release,
       verifies,
       isWidened: isUpgrade && isWidened(trustState, release, this.#deps.isCompleted(release)),
@@ -487,10 +484,11 @@ export class AnalysisController {
       await this.#store.save(idleSaveMs)
     } else {
       const context = this.#context(attempt, await mayGoBack(this.#deps))
+      const seen = { ...window, context, ...this.#deps.services.scheduledJobs?.() }
       const lacksSplit = usesSplit(attempt.analysis) && !window.isSplit
       const next = lacksSplit
         ? await this.#split(attempt)
-        : observeTraffic(attempt, { ...window, context, ...this.#peers?.takeWindow() }, settings)
+        : observeTraffic(attempt, { ...seen, ...this.#peers?.takeWindow() }, settings)
       // After a regression the rollback ends the split, so that the release gets no more traffic.
       const isLeaving = next.analysis.state === 'regressed' && next.analysis.question === null
       if (window.isSplit && !usesSplit(next.analysis) && !isLeaving) await this.#traffic.split(null)

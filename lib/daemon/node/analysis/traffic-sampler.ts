@@ -212,3 +212,8 @@ function hasServedOnlyLocally(before: AppMeasurement | null, after: AppMeasureme
   const local = (after.http?.local ?? 0) - (before?.http?.local ?? 0)
   return local > 0 && local >= (after.outcomes?.successes ?? 0) - (before?.outcomes?.successes ?? 0)
 }
+
+export const noTraffic: TrafficPort = {
+  read: () => Promise.resolve({ apps: [], split: null }),
+  split: () => Promise.resolve(false)
+}

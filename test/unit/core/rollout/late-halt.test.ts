@@ -86,16 +86,17 @@ test('every plan halts after its completion', (t) => {
     { share: 50, bake: '20m' },
     { share: 100, bake: '20m' }
   ]
-  for (const [file, nodes] of [
-    [{ plan: 'small' }, 3],
-    [{ stages }, 6]
+  // Beyond `undoUpTo`, a halt in stages leaves each node to its own watch.
+  for (const [file, nodes, back] of [
+    [{ plan: 'small' }, 3, 3],
+    [{ stages }, 6, 2]
   ] as const) {
     const fleet = new MeasuringFleet({ nodes }, readPolicyFile(file, { nodes }).policy)
     fleet.until('completed')
     fleet.advance(10 * MINUTE)
     for (const node of fleet.upgraded.slice(-2)) fleet.fail(node, 2)
     fleet.advance(30 * MINUTE)
-    t.alike([fleet.phases, fleet.running(fleet.first)], ['halted', nodes], JSON.stringify(file))
+    t.alike([fleet.phases, fleet.running(fleet.first)], ['halted', back], JSON.stringify(file))
     const joiner = fleet.addNode()
     fleet.advance(MINUTE)
     t.alike(joiner.running, fleet.first, 'a new node does not install it')

@@ -47,7 +47,7 @@ test('status lists each process with what judged it on any node', (t) => {
     'judged by   web: requests, errors in its output, a probe',
     '            mailer: errors in its output, activity',
     '            video: nothing (it only had to keep running)',
-    '            report: nothing (a scheduled job)'
+    '            report: its runs, if any were due'
   ])
   t.alike(combineChecks(nodes, 'three'), [])
 })

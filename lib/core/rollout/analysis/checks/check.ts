@@ -10,6 +10,7 @@ import type { Sample } from '../sample.ts'
 import type { Usage } from '../usage.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import type { PeerAnswers } from './declared/answers.ts'
+import type { JobRun } from '../../../records/measurement.ts'
 
 /** What a check may use when an attempt begins. The measurements are those of the old version. */
 export interface AttemptStart {
@@ -21,6 +22,8 @@ export interface AttemptStart {
   readonly isUnmeasured: boolean
   readonly usage: readonly Usage[]
   readonly activities: readonly Activities[]
+  /** The scheduled jobs whose last run succeeded. */
+  readonly workingJobs: readonly string[]
   /** Whether the release has a `verify` command, and the caller will run it. */
   readonly verifies: boolean
   /** What its `ota.json` wants checked, with the old version's readings. */
@@ -34,6 +37,7 @@ export interface CheckWindow extends AnalysisWindow {
   readonly sample: Sample
   readonly usage: Usage | undefined
   readonly activities: Activities | undefined
+  readonly jobRuns: readonly JobRun[]
   readonly hasOldWorkers: boolean
   readonly answers: PeerAnswers | undefined
   readonly context: AnalysisContext

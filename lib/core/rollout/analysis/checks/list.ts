@@ -10,6 +10,7 @@ import type { Analysis, CheckStates } from '../analysis.ts'
 import type { AttemptStart, Check, CheckWindow, Regressions } from './check.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { redirectCheck } from './redirects.ts'
+import { jobCheck } from './scheduled-jobs.ts'
 
 /** An earlier check's finding takes precedence. That of requests comes last, since it gives the pass. */
 export const checks: readonly Check[] = [
@@ -19,6 +20,7 @@ export const checks: readonly Check[] = [
   declaredCheck,
   resourceCheck,
   redirectCheck,
+  jobCheck,
   processCheck,
   requestCheck
 ]

@@ -4,7 +4,7 @@
  */
 import * as json from '../../../records/json-format.ts'
 import type { Analysis } from '../analysis.ts'
-import { isIgnored } from '../blame.ts'
+import { lastingAction } from '../blame.ts'
 import type { Check, CheckWindow } from './check.ts'
 import { isUserRoute } from '../routes.ts'
 import { emptyRoute } from '../sample.ts'
@@ -42,7 +42,8 @@ export const redirectCheck: Check<RedirectState> = {
 function observeRedirects(analysis: Analysis, { sample, context }: CheckWindow): Analysis {
   const { redirects: before, baseline } = analysis
   if (before === null) return analysis
-  if (context.isWidened || isIgnored('redirects', context)) return { ...analysis, redirects: null }
+  if (context.isWidened || lastingAction('redirects', context) !== 'ask')
+    return { ...analysis, redirects: null }
   const hasAny = before.isMoved || before.recent.size > 0
   if (!hasAny && !sample.routes.values().some(({ redirects }) => redirects)) return analysis
   const recent = new Map(before.recent)

@@ -68,6 +68,8 @@ function afterLastingChange(isEarlier: boolean, context: Partial<AnalysisContext
   return node.analysis.state === 'retrying' ? node.upgrade().serve(slow).analysis.state : ''
 }
 
+const redirected: Behaviour = { routes: { 'GET /': route(100, 40, { redirects: 100 }) } }
+
 /** A tenth of the requests fail on a path that has never worked. */
 const crawled: Behaviour = {
   routes: { 'GET /': route(90), [unmatchedRoute]: route(0, 0, { failures: 10 }) }
@@ -167,6 +169,8 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   'gross-without-rollback': ['blocked', () => stateAfter([site(0), site(100)], noRollback)],
   'errors-in-hotfix': ['blocked', () => stateAfter([{}, site(40)], { isHotfix: true })],
   'usual-errors': ['retrying', () => stateAfter([{}, site(15), site(15)])],
+  'only-blocks': ['blocked', () => stateAfter([site(0), redirected])],
+  'no-block-of-hotfix': ['passed', () => stateAfter([site(0), redirected], { isHotfix: true })],
   'both-fail': ['outage', () => stateAfter([busy, failing, failing])],
   'change-before-release': ['passed', () => afterLastingChange(true)],
   'change-after-widening': ['passed', () => afterLastingChange(false, { isWidened: true })],
