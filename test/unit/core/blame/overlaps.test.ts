@@ -46,10 +46,12 @@ const permitted: Readonly<Record<string, string>> = {
     finding-in-rollback resource-use guess-in-hotfix guess output-without-rollback
     lasting-without-rollback regression old-version-no-better new-paths-returned
     new-paths-without-rollback both-measure-worse new-routes-returned gross-without-rollback
-    errors-in-hotfix`,
+    errors-in-hotfix
+    no-block-of-hotfix only-blocks`,
   'lost-with-rollback': `symptom-ended old-worker-running finding-in-rollback guess-in-hotfix
     guess output-without-rollback lasting-without-rollback regression old-version-no-better
-    new-paths-returned new-paths-without-rollback both-measure-worse`,
+    new-paths-returned new-paths-without-rollback both-measure-worse
+    no-block-of-hotfix only-blocks`,
   'old-bug': 'migration-or-outage attempt-after-outage both-fail',
   'incident-before-release': 'migration-or-outage never-attributed attempt-after-outage both-fail',
   'empty-queue': `migration-or-outage readings-changed change-before-release change-after-widening
@@ -121,6 +123,10 @@ const permitted: Readonly<Record<string, string>> = {
   'errors-in-hotfix': `regression`,
   'usual-errors': `incident-before-release migration-or-outage both-fail readings-changed
     change-before-release change-after-widening attempt-after-outage`,
+  'no-block-of-hotfix': `only-blocks both-measure-worse symptom-ended finding-in-rollback
+    old-version-no-better lasting-without-rollback regression`,
+  'only-blocks': `both-measure-worse symptom-ended finding-in-rollback
+    old-version-no-better lasting-without-rollback regression`,
   'gross-without-rollback': 'lasting-without-rollback',
   'old-version-works-elsewhere': 'tester',
   'outage-elsewhere': 'tester',

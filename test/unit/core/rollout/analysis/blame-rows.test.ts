@@ -208,6 +208,7 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
 
 const wrongActions: Readonly<Record<string, string>> = {
   'test-previous': 'continue',
+  continue: 'ask',
   'roll-back': 'retry'
 }
 
