@@ -278,13 +278,13 @@ test('the verdict of one member halts a queue, but not a staged plan', (t) => {
   t.alike(isHalted, [true, false])
 })
 
-test('the verdict of one member halts a completed queue only if it is paced', (t) => {
-  const phases = [paced, small].map((policy) => {
+test('the verdict of one member halts a completed queue only if it is watched', (t) => {
+  const phases = [paced, small, compilePlan('fast', { nodes: 3 })].map((policy) => {
     const fleet = fleetOf(policy)
     fleet.until('completed')
     return phaseAfter(fleet, verdicts(fleet, 1, 3))
   })
-  t.alike(phases, ['halted', 'completed'])
+  t.alike(phases, ['halted', 'halted', 'completed'])
 })
 
 test('a node of a large fleet does not take the outcome from a single voter', (t) => {
