@@ -208,15 +208,14 @@ test('a canary that doubts its pass holds the rollout until it passes again', sl
   t.alike([holders(), world.isCompleted, world.settledOn(2)], [0, true, 2])
 })
 
-test('a finding undoes no rollback, and blocks only one in stages', slow, async (t) => {
+test('a finding undoes no rollback, and failed requests keep it on one node', slow, async (t) => {
   const broken = { ...incident, migration: 'breaks-old', forMs: 0, stepsFrom: 'handover' } as const
   for (const action of ['rollback', 'staged-rollback'] as const) {
     const steps = [{ action, afterMs: 15 * MINUTE }]
     const { violation, trace } = await playIncident({ ...broken, steps })
     const count = (text: string): number => trace.filter((line) => line.includes(text)).length
-    const nodes = action === 'rollback' ? 2 : 1
-    t.alike([violation, count('rollback: analysis regressed')], [null, nodes], action)
-    t.is(count('rollback: completed') > 0, action === 'rollback')
+    t.alike([violation, count('rollback: analysis regressed')], [null, 1], action)
+    t.is(count('rollback: completed'), 0)
   }
 })
 

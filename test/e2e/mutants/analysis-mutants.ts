@@ -155,6 +155,23 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
     ],
     search: 'client-outages'
   },
+  'gross-needs-half': {
+    description: 'without a baseline, only a failure of most requests counts',
+    edits: [
+      ['core/rollout/analysis/checks/requests/failure-scopes.js', 'least: 0.05', 'least: 0.5']
+    ],
+    search: 'shares'
+  },
+  'usual-errors-are-outage': {
+    description: 'a test of the old version never gives a node its baseline',
+    edits: [['core/blame/attempt-rows.js', 'hasUsualErrors: true', 'hasUsualErrors: []']],
+    search: 'usual-errors'
+  },
+  'own-stages-unwatched': {
+    description: 'only a paced plan watches a release after its result',
+    edits: [['core/evidence/modes.js', '!(isFast || isIntermittent)', 'false']],
+    search: 'shares'
+  },
   'gross-path-unnamed': {
     description: 'a new path that always fails counts only as a share of all requests',
     edits: [

@@ -92,6 +92,8 @@ export class IncidentChecker {
   #isProven = false
   /** A process of the rollback has exited or failed its probe. */
   #cannotRunOld = false
+  /** The old files cannot run, or a migration makes them fail requests. A rollback then stays on its first node. */
+  #blocksRollback = false
 
   constructor(world: IncidentWorld) {
     this.#world = world
@@ -155,7 +157,7 @@ export class IncidentChecker {
       expect(
         `${one.name} does not begin`,
         firstTurnMs + turnsMs,
-        () => this.#cannotRunOld || hasBegun(one, rollback!.name)
+        () => this.#blocksRollback || hasBegun(one, rollback!.name)
       )
     for (const one of action === 'abort' ? nodes : [])
       expect(
@@ -202,7 +204,7 @@ export class IncidentChecker {
     if (!this.isOver) this.#fail('verdict', 'the release has no verdict')
     const isImmediate = this.#done.has('rollback') && this.#world.checker.releases[2]?.isImmediate
     const left = nodes.find((node) => this.#world.seqOf(node.runs) === 2)
-    if (isImmediate === true && !this.#cannotRunOld && left !== undefined)
+    if (isImmediate === true && !this.#blocksRollback && left !== undefined)
       this.#fail('rollback', `${left.name} is left on the rejected version`)
   }
 
@@ -260,6 +262,7 @@ export class IncidentChecker {
     if (checker.releases.length < 3) return
     const isProcessFault = [changes.web, changes.worker].some((one) => /exit|probe/.test(one))
     this.#cannotRunOld ||= isProcessFault && (isDown || isOldBroken)
+    this.#blocksRollback ||= this.#cannotRunOld || (isOldBroken && changes.web === 'requests')
     for (const node of nodes) {
       const seq = this.#world.seqOf(node.runs)
       if (seq === 3) this.#rolledBack.add(node)

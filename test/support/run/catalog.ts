@@ -27,7 +27,7 @@ function entriesOf(rows: Readonly<Record<string, Row>>): Readonly<Record<string,
 
 const ci = "CI's programs"
 const seededFiles =
-  'access-histories client-matrix client-verdicts cron-rules gross-failure histories/lost-files histories/variables node/histories outdated-home own-files-histories subscribe/shared-swarm updater/online'
+  'access-histories client-matrix client-verdicts cron-rules gross-failure histories/lost-files histories/variables node/histories outdated-home own-files-histories worse-release subscribe/shared-swarm updater/online'
 
 // prettier-ignore
 export const suiteCatalog = entriesOf({

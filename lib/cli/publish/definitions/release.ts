@@ -59,7 +59,7 @@ const draftFlags = {
   accept: repeatable(
     'KIND',
     `a finding that this release causes on purpose: idle-worker, failure-words, error-output,
-    dropped-connections or resource-use`
+    dropped-connections, resource-use or redirects`
   ),
   force: toggle(
     `allow an app whose name differs from the channel's app, binaries for another platform, and a

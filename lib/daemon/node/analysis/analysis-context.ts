@@ -34,6 +34,8 @@ import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { KnownStatus } from '../../../net/gossip/status/status-table.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps, NodePorts } from '../dependencies.ts'
+import { userTally } from '../../../core/rollout/analysis/routes.ts'
+import { addTallies, noTally } from '../../../core/rollout/analysis/usual.ts'
 
 interface Sources {
   readonly trustState: TrustState
@@ -126,8 +128,10 @@ export function rollbackCheckOf(
     ({ ageMs, report: { running } }) =>
       ageMs < statusMaxAgeMs && running && toZ32(running) === previous
   )
-  if (isFleetFailing(others.map(({ report }) => report))) return null
   const samples = errors.windows.flatMap((one) => (one.release === release ? one.sample : []))
+  const { failed, requests } = samples.map(userTally).reduce(addTallies, noTally)
+  const reports = others.map(({ report }) => report)
+  if (isFleetFailing(reports, failed > 0 ? failed / requests : 1)) return null
   return checkRollback(analysis, samples, ports.clock.wallMs() - ownUpgrade.startedMs)
 }
 

@@ -2,7 +2,10 @@
 import test from 'brittle'
 import { SECOND } from '../../../../../lib/core/base/units.ts'
 import type { RouteCounts } from '../../../../../lib/core/records/measurement.ts'
-import { checkRollback } from '../../../../../lib/core/rollout/analysis/checks/requests/rollback-check.ts'
+import {
+  checkRollback,
+  isFleetFailing
+} from '../../../../../lib/core/rollout/analysis/checks/requests/rollback-check.ts'
 import { sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { route } from '../../../../support/core/analysis.ts'
 
@@ -30,6 +33,16 @@ test('a cold start, a few errors, a 404 and long polls do not', (t) => {
   const polled = shop(route(300, 40, { unanswered: 300, late: 300 }))
   const waiting = shop(route(0, 40, { unanswered: 10 }))
   t.is(checkRollback({ baseline: polled }, [waiting], 10 * SECOND).kind, 'works')
+})
+
+test('other nodes fail as well if they have over half of the share', (t) => {
+  const nodes = [{ faults: { errors: { count: 30, requests: 100 } } }] as unknown as Parameters<
+    typeof isFleetFailing
+  >[0]
+  t.alike(
+    [0.3, 0.5, 0.7, 1].map((share) => isFleetFailing(nodes, share)),
+    [true, true, false, false]
+  )
 })
 
 test('a single failure of a rare route delays the result by one window', (t) => {

@@ -1,104 +1,26 @@
-/** A worse release never fares better: a sweep over the share of failures, for drawn apps and plans. */
+/** A worse release never fares better, and good releases pass beside the same failures. */
 import test from 'brittle'
-import { HOUR, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
-import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { Draws, type Build, type Traffic } from '../../../../support/core/client-traffic.ts'
-import { ServingNode } from '../../../../support/core/serving-node.ts'
+import {
+  playBadReleases,
+  playPartialOutage,
+  playUsualErrors
+} from '../../../../support/core/failure-shares.ts'
 import { seedFor } from '../../../../support/publisher/simulation.ts'
 import { firstSeeds } from '../../../../support/seeds.ts'
 
 const seeds = Array.from({ length: 300 }, (_, index) => seedFor(1) + index)
-const shares = [0.02, 0.08, 0.2, 0.4, 0.55, 0.8, 1]
-const always = { fromMs: -Infinity, toMs: Infinity }
-const paths = ['/', '/search', '/orders']
-const inService: Build = { name: 'in service', repairs: [], breaks: {}, hasNewPage: false }
 
-function drawApp(seed: number) {
-  const { oneOf } = new Draws(seed)
-  return {
-    seed,
-    perSecond: oneOf([1.5, 6, 30]),
-    baseline: oneOf([0, 30, 3_000]),
-    failing: oneOf([paths, paths, ['/orders']]),
-    onsetMs: oneOf([0, 0, 5 * MINUTE, 25 * MINUTE]),
-    plan: oneOf([{}, { plan: 'small' }, { stages: [{ share: 100, bake: '1h' }] }])
-  }
-}
-
-type App = ReturnType<typeof drawApp>
-
-/** The shares of requests that fail: on the release, on both versions, and during an outage. */
-function play(app: App, { broken = 0, usual = 0, outage = 0, outageMs = 0 }): ServingNode {
-  const { perSecond, failing, onsetMs: fromMs } = app
-  const breaks = Object.fromEntries(failing.map((path) => [path, broken]))
-  const traffic: Traffic = {
-    historyMs: (SECOND * app.baseline) / perSecond,
-    pages: paths.map((path) => ({ ...always, path, perSecond: perSecond / 3, failing: usual })),
-    newPage: { ...always, path: '/export', perSecond: 0, failing: 0, isLinked: true },
-    incidents: [{ fromMs, toMs: fromMs + outageMs, paths: failing, failing: outage, hangs: false }],
-    crawler: null,
-    inService,
-    unproven: null,
-    release: { ...inService, name: 'release', breaks, breaksAt: { fromMs, toMs: Infinity } }
-  }
-  const node = new ServingNode(traffic, app.seed, readPolicyFile(app.plan, { nodes: 3 }).policy)
-  node.serveUntil(0)
-  node.install(traffic.release).serveUntil(4 * HOUR, () => node.isFinished)
-  return node
-}
-
-function counterexamples(count: number, check: (app: App, draws: Draws) => readonly string[]) {
-  return firstSeeds(count, seeds).flatMap((seed) => {
-    const app = drawApp(seed)
-    return check(app, new Draws(seed + 1_000)).map((text) => `${JSON.stringify(app)}: ${text}`)
-  })
-}
-
-/** For each share, the median time from the onset to the first rollback of a release that is stopped. */
-function stopTimesMs(app: App, runs: number): readonly number[] {
-  return shares.map((broken) => {
-    const times = Array.from({ length: runs }, (_, run) => {
-      const { switches, result } = play({ ...app, seed: app.seed + 1_000 * run }, { broken })
-      return result === 'failed' ? switches[1]!.atMs - app.onsetMs : Infinity
-    })
-    return times.toSorted((a, b) => a - b)[runs >> 1]!
-  })
-}
-
-function brokenRules(app: App, timesMs: readonly number[]): readonly string[] {
-  return shares.flatMap((share, index) => {
-    const [ms = 0, milderMs = Infinity] = [timesMs[index], timesMs[index - 1]]
-    const at = `at ${share}, with ${timesMs.map((one) => one / SECOND).join(', ')} s`
-    if (share * app.failing.length >= 0.1 * paths.length && ms > 15 * MINUTE)
-      return `too late ${at}`
-    // The watch's windows last a minute.
-    if (ms > 1.25 * milderMs + MINUTE) return `later than a milder release ${at}`
-    return share > 0.4 && milderMs > 2 * ms + MINUTE ? `a step ${at}` : []
-  })
-}
+const counterexamples = (count: number, play: (seed: number) => string | null) =>
+  firstSeeds(count, seeds).flatMap((seed) => play(seed) ?? [])
 
 test('a release that fails more requests is stopped at least as often, and as soon', (t) => {
-  // More runs tell a counterexample from chance.
-  const found = counterexamples(24, (app) =>
-    brokenRules(app, stopTimesMs(app, 1)).length > 0 ? brokenRules(app, stopTimesMs(app, 7)) : []
-  )
-  t.alike(found, [])
+  t.alike(counterexamples(24, playBadReleases), [])
 })
 
 test('a release that fails as many requests as the old version passes, whatever the baseline', (t) => {
-  const found = counterexamples(40, (app, { oneOf }) => {
-    const usual = oneOf([0.01, 0.04, 0.06, 0.1, 0.2, 0.35])
-    const { result, trace } = play(app, { usual })
-    return result === 'passed' ? [] : [`${usual} ${result} [${trace.join('; ')}]`]
-  })
-  t.alike(found, [])
+  t.alike(counterexamples(40, playUsualErrors), [])
 })
 
 test('an outage of any size does not fail a good release', (t) => {
-  const found = counterexamples(60, (app, { oneOf, timeMs }) => {
-    const outage = { outage: oneOf(shares), outageMs: timeMs(10 * SECOND, 30 * MINUTE) }
-    const { result, trace } = play(app, outage)
-    return result === 'passed' ? [] : [`${JSON.stringify(outage)} ${result} [${trace.join('; ')}]`]
-  })
-  t.alike(found, [])
+  t.alike(counterexamples(60, playPartialOutage), [])
 })

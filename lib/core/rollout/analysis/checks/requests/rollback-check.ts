@@ -32,12 +32,6 @@ export function checkRollback(
   const served = [...before.routes].flatMap(([name, one]) =>
     isUserRoute(name) && hasWorked(one) ? name : []
   )
-  const count = (names: readonly string[], samples: readonly Sample[]): Tally => {
-    const sum = sumRoutes(
-      samples.flatMap(({ routes }) => names.flatMap((name) => routes.get(name) ?? []))
-    )
-    return { failed: lostOf(sum), requests: lostOf(sum) + sum.successes }
-  }
   const [old, all] = [userTally(before), count(served, windows)]
   if (replaced !== undefined && (failsMost(old) || isAbove(old, all))) return { kind: 'works' }
   const failing = [allRoutes, ...served].flatMap((scope) => {
@@ -59,18 +53,26 @@ export function checkRollback(
   return { kind: all.requests === 0 && isBusy && ageMs < firstAnswersMs ? 'pending' : 'works' }
 }
 
-/** Whether most of these nodes fail most of their requests, or have no working app. */
+/** Whether most of these nodes have no working app, or fail over half of `share` of their requests. */
 export function isFleetFailing(
-  nodes: readonly { readonly faults?: NodeFaults | undefined }[]
+  nodes: readonly { readonly faults?: NodeFaults | undefined }[],
+  share = 1
 ): boolean {
   const failing = nodes.filter(
     ({ faults: { app, errors } = {} }) =>
       ['failing', 'down'].includes(app?.health ?? '') ||
-      (errors !== undefined && failsMost({ ...errors, failed: errors.count }))
+      (errors !== undefined && 2 * errors.count > share * errors.requests)
   )
   return failsMost({ failed: failing.length, requests: nodes.length })
 }
 
 function failsMost({ failed, requests }: { failed: number; requests: number }): boolean {
   return 2 * failed > requests
+}
+
+function count(names: readonly string[], samples: readonly Sample[]): Tally {
+  const sum = sumRoutes(
+    samples.flatMap(({ routes }) => names.flatMap((name) => routes.get(name) ?? []))
+  )
+  return { failed: lostOf(sum), requests: lostOf(sum) + sum.successes }
 }
