@@ -16,7 +16,7 @@ export const incidentMutants: Readonly<Record<string, Mutant>> = {
   },
   'rollback-slower': {
     description: 'a rollback is blamed for lacking the routes or the speed of the rejected version',
-    edits: [[rows, "['idle', 'refusals', 'latency', 'new-paths']", "'idle'"]],
+    edits: [[rows, "['idle', 'refusals', 'latency', 'new-paths', ...blockingSignals]", "'idle'"]],
     search: 'incidents'
   },
   'resume-exposes': {
