@@ -419,7 +419,7 @@ export class Session extends Resource implements OnlineSession {
     // The node remembers the version before this one, but only its files allow a rollback.
     const target = state && this.#rollbackTarget(state)
     const previous = target === null ? null : fromZ32(target)
-    return { ...input, self, node: { ...this.#metrics.facts(input), previous } }
+    return { ...input, self, node: { ...this.#metrics.facts({ ...input, self }), previous } }
   }
 
   async #share(result: CheckResult): Promise<CheckResult> {

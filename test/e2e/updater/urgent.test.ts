@@ -16,6 +16,10 @@ for (let seed = firstSeed; seed < firstSeed + histories; seed++) {
   })
 }
 
+test('a hotfix does not pass while all its runs exit with an error', options, async (t) => {
+  t.is(await playUrgent(23), null)
+})
+
 test('all download a hotfix at once, and offers stop if nobody restarts', options, async (t) => {
   const users = await OnlineUsers.create({ seed: 1, isOpen: true, size: 13 })
   const fix = await users.hub.release('good', asHotfix(users.plan))
