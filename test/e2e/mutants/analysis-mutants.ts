@@ -221,6 +221,6 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
     edits: [
       [measuring, 'findRegression(sinceOnset(analysis), signals, settings) ?? analysis', 'analysis']
     ],
-    search: 'analysis'
+    search: 'late-rise'
   }
 }

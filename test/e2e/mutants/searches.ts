@@ -1,7 +1,11 @@
 /** The seeded searches besides the histories of releases. Each returns the violation of a seed. */
 import { playOutages } from '../../support/core/client-outages.ts'
 import { playClients } from '../../support/core/client-verdicts.ts'
-import { playBadReleases, playUsualErrors } from '../../support/core/failure-shares.ts'
+import {
+  playBadReleases,
+  playLateRise,
+  playUsualErrors
+} from '../../support/core/failure-shares.ts'
 import { playDelays } from '../../support/core/rollout/delayed-fleet.ts'
 import { playWorker } from '../../support/core/workers.ts'
 import { playOrdersAlone } from '../../support/host/orders-history.ts'
@@ -36,6 +40,7 @@ export const searches = {
   busy: async (seed: number) => (await play(drawBusyHistory(seed))).violation?.message ?? null,
   clients: async (seed: number) => playClients(seed).violation,
   shares: async (seed: number) => playBadReleases(seed),
+  'late-rise': async (seed: number) => playLateRise(seed),
   'usual-errors': async (seed: number) => playUsualErrors(seed),
   'client-outages': async (seed: number) => playOutages(seed).violation,
   'cut-off': async (seed: number) => (await playCutOff(drawCutOffHistory(seed))).violation,

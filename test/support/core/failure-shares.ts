@@ -94,3 +94,16 @@ export function playPartialOutage(seed: number): string | null {
     outageMs: timeMs(10 * SECOND, 30 * MINUTE)
   }))
 }
+
+/** Too few requests fail for a gross failure, so only the statistical test of the watch can find this. */
+export function playLateRise(seed: number): string | null {
+  const app = {
+    ...drawApp(seed),
+    perSecond: 30,
+    baseline: 3_000,
+    failing: paths,
+    onsetMs: 25 * MINUTE
+  }
+  const { switches } = play(app, { broken: 0.035 })
+  return switches.length > 1 ? null : `${JSON.stringify(app)}: a late rise in errors was not found`
+}

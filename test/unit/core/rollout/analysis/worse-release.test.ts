@@ -2,6 +2,7 @@
 import test from 'brittle'
 import {
   playBadReleases,
+  playLateRise,
   playPartialOutage,
   playUsualErrors
 } from '../../../../support/core/failure-shares.ts'
@@ -23,4 +24,8 @@ test('a release that fails as many requests as the old version passes, whatever 
 
 test('an outage of any size does not fail a good release', (t) => {
   t.alike(counterexamples(60, playPartialOutage), [])
+})
+
+test('the watch finds a small late rise in errors under every plan', (t) => {
+  t.alike(counterexamples(6, playLateRise), [])
 })
