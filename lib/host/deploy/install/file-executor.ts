@@ -326,7 +326,7 @@ export class FileExecutor {
 
   /** An older launcher would report the new addresses without serving them. */
   async #checkAddresses(from: string, spec: RunSpec): Promise<void> {
-    if (this.#options.launcherAge?.() !== 'older') return
+    if (this.#options.launcherAge?.() !== 'fixed-addresses') return
     const running = await this.#options.runners.lookUp(this.#site, from)
     if (running?.spec.listen.length && !haveSameAddresses(running.spec, spec))
       throw oldLauncherError()
