@@ -5,8 +5,7 @@ import {
   keepsConnection,
   type Head
 } from '../http/head.ts'
-import { MeasuredRequest } from '../measure/measured-request.ts'
-import { MeasuredStream } from '../measure/measured-stream.ts'
+import { MeasuredRequest, MeasuredStream } from '../measure/measured-request.ts'
 import type { RequestMeter } from '../measure/request-meter.ts'
 import type { Chunk } from '../socket-io.ts'
 import { batchTimeMs, flushSoon } from '../write-batch.ts'
