@@ -8,8 +8,6 @@ export const hostAddress = '10.213.236.2'
 export const hostNames = ['host.docker.internal', 'host.containers.internal']
 /** Forwards to the host's name server. */
 export const nameServerAddress = '10.213.236.3'
-/** The addresses of containers. Link-local ones cannot hide a remote host, and clouds use others. */
-export const containerSubnet = '169.254.64.0/18'
 
 /**
  * The host's end of every link to a container. It is a private address, because web frameworks

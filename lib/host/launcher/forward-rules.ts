@@ -34,12 +34,12 @@ function reachable(
   return found
 }
 
-export function iptablesTarget(rule: string): string {
+function iptablesTarget(rule: string): string {
   return /(?:^| )-[jg] (\S+)/.exec(unquoted(rule))?.[1] ?? ''
 }
 
 /** `FORWARD` and the chains that it leads to, from the output of `iptables-save`. */
-export function forwardChains(saved: string): Chains {
+function forwardChains(saved: string): Chains {
   const table = /^\*filter$.*?^COMMIT$/ms.exec(saved)?.[0] ?? ''
   const chains = new Map<string, string[]>()
   for (const [, name = ''] of table.matchAll(/^:(\S+)/gm)) chains.set(name, [])

@@ -88,7 +88,7 @@ export class GatewayFirewall {
 }
 
 /** `error` is null on success, and otherwise the first line of the complaint. */
-export async function runTool(
+async function runTool(
   [program = '', ...args]: readonly string[],
   input: string
 ): Promise<{ readonly output: string; readonly error: string | null }> {

@@ -17,7 +17,7 @@ import { systemPath } from '../sandbox/jail/system-mounts.ts'
 import { signalGroup } from '../system/signal-group.ts'
 import type { Isolation } from '../../core/records/image/isolation.ts'
 
-/** The size of `containerSubnet`. */
+/** Containers have addresses in 169.254.64.0/18. Link-local ones cannot hide a remote host, and clouds use others. */
 const addressCount = 64 * 256
 const addressTakenCode = 98
 const attemptsMax = 5

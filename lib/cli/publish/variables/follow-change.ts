@@ -211,7 +211,7 @@ function questionText({ current }: ChannelServers): string | null {
   return `on ${asking.name}, ${found}; to keep the change, repeat this command with --force`
 }
 
-export function progressText(
+function progressText(
   { state, applied, trying }: Pick<ChangeProgress, 'state' | 'applied' | 'trying'>,
   { current }: Pick<ChannelServers, 'current'>
 ): string {

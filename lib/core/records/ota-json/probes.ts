@@ -52,7 +52,7 @@ interface ProbeKind<P extends Probe> {
   readonly read: (value: Field, scope: ProbeScope, get: (key: string) => Field) => P
 }
 
-export const probeKinds: { readonly [P in Probe as P['tag']]: ProbeKind<P> } = {
+const probeKinds: { readonly [P in Probe as P['tag']]: ProbeKind<P> } = {
   http: {
     read(value, scope, get) {
       const [, name = '', path = ''] = /^([^:]*):(.*)$/.exec(value.text(512)) ?? []
