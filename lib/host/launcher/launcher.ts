@@ -412,7 +412,8 @@ export class Launcher {
     const backlog = backlogOf(request['backlog'])
     const how = servingOf(request['how'])
     const name = requireString(request, 'name')
-    return await this.#front.addresses.request({ name, addr: address, how, backlog })
+    const { waitMs } = request
+    return await this.#front.addresses.request({ name, addr: address, how, backlog, waitMs })
   }
 
   async #startApp(name: 'a' | 'b', order: SpawnOrder, restart: boolean): Promise<void> {

@@ -17,6 +17,8 @@ export type Listen = {
   readonly addr: string
   readonly how: ServingMode
   readonly backlog?: number | undefined
+  /** Only stored. A launcher of 0.34.0 that starts the saved app queues requests for this long. */
+  readonly waitMs?: unknown
 }
 
 interface PublicAddressesOptions {
