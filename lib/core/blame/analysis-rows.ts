@@ -23,7 +23,7 @@ export const guessedSignals = ['idle', 'failure-words', 'resources'] as const
  * Signals that only ever block a rollout. `redirects`: most requests that got content are redirected.
  * `job`: a scheduled job that used to succeed keeps failing.
  */
-export const blockingSignals = ['redirects', 'job'] as const
+const blockingSignals = ['redirects', 'job'] as const
 
 /** `new-paths` are server errors on paths that have never worked: a broken new page, or a crawler.
  * `cut-off`: the node has lost its peers, for which its check has rows of its own. */

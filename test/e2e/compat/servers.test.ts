@@ -47,7 +47,7 @@ function installPackage(folder: string, root: string): void {
   for (const path of ['dist/bin', 'dist/lib', 'package.json']) {
     fs.cpSync(join(root, path), join(folder, path), { recursive: true })
   }
-  fs.symlinkSync(join(current.root, 'node_modules'), join(folder, 'node_modules'))
+  fs.symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
 }
 
 test(

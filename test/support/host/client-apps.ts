@@ -23,7 +23,7 @@ export interface AppKind {
 export const limitedForMs = 13_000
 
 /** Reads the file once, so that two processes at once lose orders. */
-export const rewritten = (file: string): string => `
+const rewritten = (file: string): string => `
 const file = ${file}, orders = fs.existsSync(file) ? JSON.parse(fs.readFileSync(file)) : []
 list = () => orders
 save = (order) => {
@@ -32,7 +32,7 @@ save = (order) => {
   fs.renameSync(file + '.tmp', file)
 }`
 
-export const sqlite = (file: string, pragma = ''): string => `
+const sqlite = (file: string, pragma = ''): string => `
 const db = new (require('node:sqlite').DatabaseSync)(${file}, { timeout: 2000 })
 db.exec('pragma synchronous = off; ${pragma}; create table if not exists orders (name)')
 list = () => db.prepare('select name from orders').all().map(({ name }) => name)
