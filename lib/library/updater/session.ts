@@ -296,10 +296,12 @@ export class Session extends Resource implements OnlineSession {
     const { windowMs } = this.#metrics
     if (windows.length > 0) await clearSpool(store, windowMs)
     const { trustState } = authority
-    this.#metrics.advance(windows, versionsOf(state), { trustState, pool })
+    const nowMs = this.#clock.wallMs()
+    const onlineMs = this.#clock.steadyMs() - this.#startedMs
+    this.#metrics.advance(windows, versionsOf(state), { trustState, pool, nowMs, onlineMs })
     if (this.#metrics.windowMs !== windowMs) await clearSpool(store, this.#metrics.windowMs)
     await this.#metrics.save()
-    const verdict = this.#metrics.verdict(trustState, this.#clock.wallMs())
+    const verdict = this.#metrics.verdict(trustState, nowMs)
     return applyVerdict(state, verdict, options.bundled !== undefined)
   }
 

@@ -34,9 +34,17 @@ export interface Versions {
     | undefined
 }
 
+export interface ReleaseWindow {
+  readonly release: string
+  readonly atMs: number
+  readonly sample: Sample
+}
+
 interface CanaryInput extends Pick<Installation, 'precedent'> {
   readonly versions: Versions
-  readonly windows: readonly { release: string; atMs: number; sample: Sample }[]
+  readonly windows: readonly ReleaseWindow[]
+  /** Earlier windows that are in the history, and that no analysis has seen. */
+  readonly backlog: readonly ReleaseWindow[]
   readonly settingsOf: (release: string) => AnalysisSettings | null
   readonly canRollBack: (attempt: Attempt) => boolean
   readonly isCompleted: (release: string) => boolean
@@ -56,7 +64,7 @@ export function advanceCanary(before: Canary, input: CanaryInput): Canary {
   if (attempt !== null && settings !== null) {
     attempt = withoutSplit(attempt, settings)
     const context = contextOf(attempt, input)
-    for (const { release, sample, atMs } of input.windows) {
+    for (const { release, sample, atMs } of [...input.backlog, ...input.windows]) {
       if (goesBack(attempt.analysis, context)) break
       if (release !== observedRelease(attempt) || atMs < attempt.id) continue
       const samples = new Map([[release, sample]])

@@ -3,11 +3,15 @@ import { memoize } from '../../../core/base/memoize.ts'
 import type { Disk, Log } from '../../../core/base/ports.ts'
 import { DAY } from '../../../core/base/units.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
-import type { PoolView } from '../../../core/evidence/pool-view.ts'
+import { withPace } from '../../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
 import { migrateAnalysis } from '../../../core/migrations/stored-json.ts'
 import * as json from '../../../core/records/json-format.ts'
-import { asksAboutRegression, isUndecided } from '../../../core/rollout/analysis/analysis.ts'
+import {
+  asksAboutRegression,
+  hasPassed,
+  isUndecided
+} from '../../../core/rollout/analysis/analysis.ts'
 import { baselineOf, samplesOf, type History } from '../../../core/rollout/analysis/baseline.ts'
 import { compareRuns, type Comparison } from '../../../core/rollout/analysis/compare-runs.ts'
 import { emptyCanary, type Canary } from '../../../core/rollout/analysis/driver.ts'
@@ -19,6 +23,8 @@ import {
   analysisSettings,
   type AnalysisSettings
 } from '../../../core/rollout/plan/analysis-settings.ts'
+import { defaultPolicy } from '../../../core/rollout/plan/defaults.ts'
+import { checkpoint } from '../../../core/evidence/reports/checkpoints.ts'
 import { errorsMetric, metricsOf } from '../../../core/rollout/plan/gate-extensions.ts'
 import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
 import { outcomeOf, type FleetKnowledge } from '../../../core/rollout/outcome/outcome.ts'
@@ -37,13 +43,21 @@ import {
   MetricHistory
 } from '../../../net/replica/metric-history.ts'
 import { canReturn } from '../can-return.ts'
-import { advanceCanary, bundledKey, describeRegression, type Versions } from './canary.ts'
+import {
+  advanceCanary,
+  bundledKey,
+  describeRegression,
+  type ReleaseWindow,
+  type Versions
+} from './canary.ts'
 import { trialResult } from './trial-result.ts'
 import { defaultWindowMs, type MetricWindow } from './window.ts'
 import { findingName } from '../../../core/rollout/analysis/finding.ts'
 
 /** A later rise is more likely to have another cause. */
 const comparedMs = 7 * DAY
+/** A run is brief until it has lasted this many windows. The analysis needs five for an alarm. */
+const briefWindows = 4
 /** The pace of readings is that of so many windows. */
 const pacedWindows = 30
 const notCompared: Comparison = { result: 'none', finding: null }
@@ -61,6 +75,11 @@ export interface MetricVerdict {
   /** The failed tries to record, by unique ids. With none, it goes back to test the old version. */
   readonly failures: readonly string[]
   readonly message: string
+}
+
+interface Session extends FleetKnowledge {
+  /** For how long this run of the program has been online. */
+  readonly onlineMs: number
 }
 
 interface MonitorFiles {
@@ -81,6 +100,9 @@ export class MetricMonitor {
   #versions = nothingRuns
   #windowMs = defaultWindowMs
   #windowEndsMs: readonly number[] = []
+  #onlineMs = 0
+  /** The windows of a run that is still brief. Null unless their analysis may yet begin. */
+  #backlog: readonly ReleaseWindow[] | null = null
 
   private constructor(files: MonitorFiles, readings: MetricHistory, canary: Canary) {
     this.#files = files
@@ -107,9 +129,11 @@ export class MetricMonitor {
     return new MetricMonitor(files, readings, canary)
   }
 
+  /** Whether the next window should be analysed at once. */
   get isObserving(): boolean {
     const analysis = this.#canary.attempt?.analysis
-    return analysis !== undefined && isUndecided(analysis) && !asksAboutRegression(analysis)
+    if (analysis === undefined) return this.#backlog !== null
+    return isUndecided(analysis) && !asksAboutRegression(analysis)
   }
 
   get hasReadings(): boolean {
@@ -135,11 +159,8 @@ export class MetricMonitor {
   }
 
   /** Takes new windows, and follows an upgrade or a rollback. `save` stores the result. */
-  advance(
-    taken: readonly MetricWindow[],
-    versions: Versions,
-    { trustState, pool }: { readonly trustState: TrustState; readonly pool: PoolView }
-  ): void {
+  advance(taken: readonly MetricWindow[], versions: Versions, session: Session): void {
+    const { trustState, pool, nowMs, onlineMs } = session
     const windows = taken
       .toSorted((a, b) => a.atMs - b.atMs)
       .map(({ release, atMs, readings }) => {
@@ -151,16 +172,24 @@ export class MetricMonitor {
     this.#versions = versions
     const endsMs = windows.map(({ atMs }) => atMs)
     this.#windowEndsMs = [...this.#windowEndsMs, ...endsMs].slice(-pacedWindows)
-    const fleet = { trustState, pool, nowMs: windows.at(-1)?.atMs ?? 0 }
+    this.#onlineMs = onlineMs
+    const isRecent = nowMs <= (versions.sinceMs ?? -Infinity) + comparedMs
+    const isAnalysed = (id: string): boolean =>
+      !hasIntermittentPlan(trustState, id) ||
+      id === before?.release ||
+      (isRecent && !this.#isBrief(trustState, id))
     this.#canary = advanceCanary(this.#canary, {
       versions,
       windows,
-      settingsOf: (id) => (comparesAcrossRuns(trustState, id) ? null : settingsOf(trustState, id)),
+      backlog: this.#backlog ?? [],
+      settingsOf: (id) => (isAnalysed(id) ? settingsOf(trustState, id) : null),
       precedent: (id) => precedentOf(pool, toHex(fromZ32(id))),
       canRollBack: (attempt) => canRollBack(trustState, attempt),
-      isCompleted: (id) => isCompleted(fleet, id),
-      isWidened: (id) => isCompleted(fleet, id) || widenedToAllMs(trustState, fromZ32(id)) > 0
+      isCompleted: (id) => isCompleted(session, id),
+      isWidened: (id) => isCompleted(session, id) || widenedToAllMs(trustState, fromZ32(id)) > 0
     })
+    const mayBegin = isRecent && !isAnalysed(versions.running)
+    this.#backlog = mayBegin ? [...(this.#backlog ?? []), ...windows] : null
     for (const { release, atMs, readings } of windows) {
       this.#hasNewReadings = true
       for (const { name, sum, cells } of readings) {
@@ -199,7 +228,7 @@ export class MetricMonitor {
     const { attempt } = this.#canary
     const { running, previous, sinceMs } = this.#versions
     const comparison = this.#compare(trustState, nowMs)
-    if (comparison?.result === 'regressed') {
+    if (comparison?.result === 'regressed' && !this.#isLeftToAnalysis(trustState)) {
       if (!canRollBack(trustState, { release: running, previous })) return null
       const { history, previous: old } = this.#compared
       const total = (id: string): Sample => samplesOf(history, id).reduce(addSamples, emptySample)
@@ -216,10 +245,22 @@ export class MetricMonitor {
     return { release, failures: tries.map((count) => `regression ${id} ${count}`), message }
   }
 
-  /** Compares the running version with the one before, if its plan is intermittent and it is new. */
+  #isBrief(trustState: TrustState, release: string): boolean {
+    const windowMs = settingsOf(trustState, release)?.windowMs ?? defaultWindowMs
+    return this.#onlineMs < briefWindows * windowMs
+  }
+
+  /** Only the analysis can tell an outage from a regression, so it decides while the program stays online. */
+  #isLeftToAnalysis(trustState: TrustState): boolean {
+    return this.#canary.attempt !== null && !this.#isBrief(trustState, this.#versions.running)
+  }
+
+  /** Under an intermittent plan, compares a new version's runs with the old one's, until an analysis has a result. */
   #compare(trustState: TrustState, nowMs: number): Comparison | null {
     const { running: release, sinceMs } = this.#versions
-    if (sinceMs === null || !comparesAcrossRuns(trustState, release)) return null
+    if (sinceMs === null || !hasIntermittentPlan(trustState, release)) return null
+    const analysis = this.#canary.attempt?.analysis
+    if (analysis && (analysis.state !== 'measuring' || analysis.repeats !== null)) return null
     const settings = settingsOf(trustState, release)
     if (settings === null || nowMs > sinceMs + comparedMs) return notCompared
     const { history, previous } = this.#compared
@@ -249,7 +290,7 @@ export class MetricMonitor {
         isMeasurable(baselineOf(history, running), programSettings(policy))
     }
     const comparison = this.#compare(trustState, nowMs)
-    if (comparison !== null && !this.isObserving)
+    if (comparison !== null && !this.#isLeftToAnalysis(trustState))
       return { ...measured, analysis: trialResult(input, this.#versions, comparison) }
     const settings = attempt && settingsOf(trustState, attempt.release)
     if (attempt === null || settings === null) return measured
@@ -257,11 +298,22 @@ export class MetricMonitor {
     const { state, question } = attempt.analysis
     if (question !== null)
       return { ...measured, analysis: { release, state: 'not-measured', hold: question.text } }
-    // An app that rarely runs must not hold the rollout. Its analysis continues regardless.
+    const isIntermittent = hasIntermittentPlan(trustState, attempt.release)
+    // An app that rarely runs must not hold a plan that expects it online. Its analysis continues regardless.
+    const waitedMs = Math.min(nowMs - attempt.id, isIntermittent ? this.#onlineMs : Infinity)
     const isOverdue =
       state === 'measuring' &&
       settings.policy !== 'require' &&
-      nowMs > attempt.id + (settings.periodMs * 4) / 3
+      waitedMs > (settings.periodMs * 4) / 3
+    const isInService = state === 'measuring' || hasPassed(attempt.analysis)
+    if (isIntermittent && attempt.release === running && isInService) {
+      const result = state === 'passed' ? 'fine' : 'none'
+      // The user may quit before the analysis can fail the release, so a doubt is reported at once.
+      const finding = comparison?.finding ?? null
+      const trial = trialResult(input, this.#versions, { result, finding })
+      const isDecided = state !== 'measuring' || isOverdue || trial.state === 'measuring'
+      if (isDecided || trial.hold !== undefined) return { ...measured, analysis: trial }
+    }
     const skipped =
       state === 'inconclusive' ? [{ release, why: 'host', retryAtMs: null } as const] : []
     return {
@@ -299,7 +351,7 @@ function canRollBack(
   return canReturn(trustState, release, previous === bundledKey ? null : previous)
 }
 
-function comparesAcrossRuns(trustState: TrustState, release: string): boolean {
+function hasIntermittentPlan(trustState: TrustState, release: string): boolean {
   const known = findHeldRelease(trustState, fromZ32(release))
   return known !== null && planRules(known.body.policy).isIntermittent
 }
@@ -313,7 +365,16 @@ function settingsOf(trustState: TrustState, release: string): AnalysisSettings |
 
 /** No proxy counts a program's failed requests, so its `errors` take their place under every plan. */
 const programSettings = memoize((policy: Policy): AnalysisSettings => {
-  const settings = analysisSettings(policy)
+  const settings = analysisSettings(planRules(policy).isIntermittent ? asPaced(policy) : policy)
   if (settings.metrics.some(({ name }) => name === errorsMetric.name)) return settings
   return { ...settings, metrics: [...settings.metrics, { ...errorsMetric, isOptional: true }] }
 })
+
+/** An intermittent plan's checkpoints are days apart. A program that stays online has the default plan's timing, and its watch. */
+function asPaced({ gate, ext, ...policy }: Policy): Policy {
+  const usualMs = defaultPolicy.gate.checkpointsMs[checkpoint.success] ?? Infinity
+  const checkpointsMs = gate.checkpointsMs.map((ms, index) =>
+    index === checkpoint.success ? Math.min(ms, usualMs) : ms
+  )
+  return { ...policy, gate: { ...gate, checkpointsMs }, ext: withPace(ext) }
+}

@@ -26,6 +26,7 @@ export class SubscriptionMetrics implements SubscriptionDriver {
   readonly #events: EventStream
   readonly #window: OpenWindow
   readonly #writes = new SerialQueue()
+  readonly #startedMs: number
   #monitor: MetricMonitor | null = null
   #windows: MetricWindow[] = []
   /** The release that ran when the open window began. */
@@ -37,6 +38,7 @@ export class SubscriptionMetrics implements SubscriptionDriver {
 
   constructor(io: SubscriptionIo, options: SubscribeOptions, events: EventStream) {
     this.#io = io
+    this.#startedMs = io.clock.steadyMs()
     this.#options = options
     this.#events = events
     this.#window = new OpenWindow((error) => this.#warn(error))
@@ -109,8 +111,9 @@ export class SubscriptionMetrics implements SubscriptionDriver {
     if (monitor === null || (!monitor.hasReadings && this.#windows.length === 0)) return null
     if (this.node.runs() !== this.#release) this.#endWindow()
     const { authority, pool, memory } = this.node.components
-    const { trustState } = authority
-    monitor.advance(this.#windows.splice(0), versionsOf(memory.value), { trustState, pool })
+    const onlineMs = this.#io.clock.steadyMs() - this.#startedMs
+    const session = { trustState: authority.trustState, pool, nowMs: this.node.nowMs(), onlineMs }
+    monitor.advance(this.#windows.splice(0), versionsOf(memory.value), session)
     return monitor
   }
 

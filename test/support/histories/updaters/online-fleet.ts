@@ -28,6 +28,7 @@ interface OnlineOptions {
   readonly failedShare?: number
 }
 
+const plans = ['intermittent', 'auto', 'urgent', 'small'] as const
 const batchMs = 5 * SECOND
 
 /** Follows the guide's launchers, which switch versions without a restart. */
@@ -53,9 +54,15 @@ class OnlineProgram implements Machine {
     return this.loaded.at(-1)
   }
 
+  quit(): void {
+    this.#process?.exit('ok')
+    this.#process = null
+    this.metric = noop
+  }
+
   /** Kills the process before it, if there is one. */
   async start(api: OnlineOptions['api'], enrolment: object): Promise<void> {
-    this.#process?.exit('ok')
+    this.quit()
     const process = (this.#process = new SimulatedProcess(this))
     const options = {
       network: this.hub.join,
@@ -141,8 +148,12 @@ export class OnlineFleet {
     const nodes = this.#options.size
     const policy = typeof plan === 'string' ? compilePlan(plan, { nodes }) : plan
     const version = await this.hub.release('good', policy, fields)
-    this.#failedShares.set(version.label, failedShare)
+    this.setFailedShare(version, failedShare)
     return version
+  }
+
+  setFailedShare({ label }: Version, share: number): void {
+    this.#failedShares.set(label, share)
   }
 
   /** The programs that have ever loaded a version. */
@@ -189,10 +200,10 @@ export async function playSteadyErrors(seed: number): Promise<string | null> {
   const network = pick([{}, { followers: 1 }, { isOpen: true }], 2)
   const options = { seed, api: pick(apis, 1), rate: pick([2, 0.2, 20, 1, 5], 1), failedShare: 0.05 }
   const fleet = await OnlineFleet.create({ ...options, ...network })
-  const version = await fleet.release(0.05, pick(['auto', 'auto', 'urgent', 'small'] as const, 6))
+  const version = await fleet.release(0.05, pick(plans, 6))
   const hasGoneBack = (): boolean => fleet.programs.some(({ loaded }) => loaded.length > 2)
   const isEverywhere = (): boolean => fleet.running(version) === fleet.programs.length
-  await fleet.pass(48 * HOUR, () => hasGoneBack() || isEverywhere())
+  await fleet.pass(72 * HOUR, () => hasGoneBack() || isEverywhere())
   // The last program measures for up to 15 minutes, and then watches for an hour.
   if (isEverywhere()) await fleet.pass(80 * MINUTE, hasGoneBack)
   if (hasGoneBack()) return 'a program went back'
