@@ -132,6 +132,7 @@ function intermittentPolicy(nodes: number): Policy {
     ...defaultPolicy,
     plan: { ...plan, nodes, small: false, members: 0, stages, holdBackPpm: 0, jitter: 0 },
     gate: { ...gate, checkpointsMs: [5 * MINUTE, 2 * DAY, 3 * DAY, 5 * DAY, 7 * DAY] },
+    halt: pacedHalt(nodes),
     approvals: { ...approvals, shadow: 'off' as const },
     ext
   }

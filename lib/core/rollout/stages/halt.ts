@@ -7,11 +7,14 @@ import { rulesOf } from '../../evidence/modes.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { failedAttempts, isBeyondChance } from '../../grounds/tally.ts'
 import { evaluateGate, exceedsEarlierRate, thresholds } from '../gate/evaluate.ts'
+import { intermittentProgress } from '../outcome/intermittent-progress.ts'
 import { finalVerdictsOf, majorityVerdictOf, watchPeriodMs } from '../outcome/verdicts.ts'
+import { defaultPolicy } from '../plan/defaults.ts'
 import {
   checkpointMs,
   isCovered,
   isFailFastStage,
+  isInformed,
   isSettled,
   stageAt,
   tallyOf,
@@ -129,7 +132,7 @@ function isHaltConfirmed(context: RolloutContext, run: Run, crossedMs: number): 
 export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const { stagePlan } = facts.rollout
-  if (run.phase !== 'completed' || !rulesOf(context).haltsAfterCompletion) return run
+  if (run.phase !== 'completed') return run
   // A node that began with the channel's first release had no rollout, and new nodes install it anyway.
   if (facts.first && facts.known.body.seq === 1 && run.isCatchingUp) return run
   const { nowMs } = input
@@ -139,6 +142,8 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
     haltStage: stagePlan.list.length,
     learnedMs: nowMs
   }
+  if (isHaltedByLateReports(context, run)) return halted
+  if (!rulesOf(context).haltsAfterCompletion) return run
   if (majorityVerdictOf(input, facts).tag === 'halted') return halted
   // A node that learned of the completion from verdicts cannot date the failures, unless one that
   // saw it has halted.
@@ -152,6 +157,15 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const crossedMs = run.crossedMs ?? nowMs
   if (isHaltConfirmed(context, run, crossedMs)) return halted
   return run.crossedMs === null ? { ...run, crossedMs } : run
+}
+
+/** An intermittent plan keeps its own rule for a halt. Its checkpoints are days apart, so the default plan's watch applies. */
+function isHaltedByLateReports(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  if (!facts.rollout.rules.isIntermittent) return false
+  const watchMs = defaultPolicy.gate.checkpointsMs[checkpoint.watch] ?? 0
+  if (input.nowMs >= (run.learnedMs ?? 0) + watchMs) return false
+  return intermittentProgress(input, facts).phase === 'halted' && isInformed(context, run.seenMs)
 }
 
 /**

@@ -35,7 +35,7 @@ const idlePlacesMin = 2
 
 /**
  * Copies the state that `intermittentProgress` derives from the reports and the time into the run.
- * The state can change in either direction until the rollout ends, and only that end is permanent.
+ * The state can change in either direction until the rollout ends. Only a late halt changes that end.
  */
 export function stepIntermittent(context: RolloutContext, before: Run): Run {
   const { input, facts, wakeup } = context

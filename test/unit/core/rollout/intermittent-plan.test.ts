@@ -51,6 +51,24 @@ test('worse metrics hold the rollout, and a widen accepts them', (t) => {
   t.is(fleet.upgraded.length, 20)
 })
 
+test('failures halt a completed rollout for four hours, unless they are tolerable', (t) => {
+  for (const [hours, phases, back] of [
+    [3, 'halted', 6],
+    [5, 'completed', 2]
+  ] as const) {
+    const fleet = new MeasuringFleet({ nodes: 6 }, compilePlan('intermittent', { nodes: 6 }))
+    fleet.analyse = () => ({ state: 'passed' })
+    fleet.until('completed')
+    fleet.advance(hours * HOUR)
+    fleet.fail(fleet.upgraded.at(-1), 2)
+    fleet.advance(2 * MINUTE)
+    t.is(fleet.phases, 'completed', 'one machine may have a fault of its own')
+    fleet.fail(fleet.upgraded[0], 2)
+    fleet.advance(2 * MINUTE)
+    t.alike([fleet.phases, fleet.running(fleet.first)], [phases, back])
+  }
+})
+
 test('a node that hears of it late joins the stage that is open', (t) => {
   const fleet = fleetOf({ open: true })
   const [late] = fleet.nodes
