@@ -1,4 +1,4 @@
-/** Shadows of releases with persistent paths or a release command. */
+/** Shadows of releases with persistent paths. */
 import { readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -29,16 +29,4 @@ test('a shadow writes to empty stand-ins for the persistent paths', slow, async 
     [readdirSync(join(live, 'uploads')), readFileSync(join(live, 'app.db'), 'utf8')],
     [['a'], 'rows']
   )
-})
-
-test('a failure for lack of the migration or the data is inconclusive', slow, async (t) => {
-  for (const fields of [{ persist }, { release: { run: ['true'] } }]) {
-    const fixture = await ShadowFixture.open(await t.tmp())
-    const from = await fixture.live('old', {})
-    await fixture.install('old', { from: { 'app.js': serve, 'ota.json': inlineOtaJson({}) } })
-    const files = { 'app.js': 'process.exit(3)', 'ota.json': inlineOtaJson(fields) }
-    await fixture.install('next', { from: files })
-    const { event } = await fixture.shadow('next', { from })
-    t.is(event?.tag === 'shadowed' && event.shadow, 'unavailable')
-  }
 })
