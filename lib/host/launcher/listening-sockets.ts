@@ -1,12 +1,13 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
+import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { getSystemErrorName } from 'node:util'
 import { OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import { runningNode } from './running-node.ts'
 import { addressOf, bindRaw, canBind, isRaw, rawOf, type RawSocket } from './raw-socket.ts'
+import { plainAddress } from './proxy-protocol.ts'
 
 export const defaultBacklog = 4_096
 const firstInherited = 3
@@ -213,4 +214,25 @@ async function resolveHost(host: string): Promise<string> {
 function systemError(errno: number, address: string): Error {
   const code = getSystemErrorName(-errno)
   return Object.assign(new Error(`${code}: cannot listen on ${address}`), { code, errno: -errno })
+}
+
+/** The names of a version's `listen` entries, by the keys of their sockets. */
+export type ListenNames = Readonly<Record<string, string>>
+
+/**
+ * The `listen` entry of the active version that a connection belongs to, or null if it has none. A connection outlasts the socket
+ * that accepted it if another covers its address, as after a change from 127.0.0.1 to 0.0.0.0.
+ */
+export function listenName(
+  names: ListenNames | undefined,
+  key: string,
+  client: Socket
+): string | null {
+  if (names === undefined) return key
+  return names[key] ?? Object.entries(names).find(([other]) => covers(other, client))?.[1] ?? null
+}
+
+function covers(address: string, { localAddress = '', localPort }: Socket): boolean {
+  const { host, port } = splitAddress(address)
+  return port === localPort && ['0.0.0.0', '::', plainAddress(localAddress)].includes(host)
 }

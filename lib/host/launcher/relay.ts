@@ -6,8 +6,7 @@ import {
   type UpstreamAddress
 } from './relay-connection.ts'
 import type { RawSocket } from './raw-socket.ts'
-import { listenName, type ListenNames } from './listen-names.ts'
-import { defaultBacklog } from './listening-sockets.ts'
+import { listenName, type ListenNames, defaultBacklog } from './listening-sockets.ts'
 import type { DrainTimeouts, EarlyStop } from './drain-timeouts.ts'
 import { RelayDrain } from './relay-drain.ts'
 import { queueLengthMax, WaitQueue } from './wait-queue.ts'

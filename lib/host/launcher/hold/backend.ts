@@ -1,5 +1,5 @@
 import { ActiveList, type Listed } from '../active-list.ts'
-import type { ListenNames } from '../listen-names.ts'
+import type { ListenNames } from '../listening-sockets.ts'
 import type { RequestMeter } from '../measure/request-meter.ts'
 import { batchTimeMs } from '../write-batch.ts'
 import { AppConnection } from './app-connection.ts'
