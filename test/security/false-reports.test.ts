@@ -29,8 +29,11 @@ const nowMs = testNowMs + HOUR
 const keyOf = (i: number): Bytes => hash([Uint8Array.of(11, i & 255, (i >> 8) & 255, i >> 16)])
 
 /** Creates a pool for a fleet of `nodes` in which every key is a member. */
-function fleet(nodes: number, operatorOf: (hex: string) => string = () => 'one') {
-  const preset = nodes <= 50 ? 'small' : 'standard'
+function fleet(
+  nodes: number,
+  operatorOf: (hex: string) => string = () => 'one',
+  preset: 'small' | 'standard' | 'fast' = nodes <= 50 ? 'small' : 'standard'
+) {
   const policy = compilePlan(preset, { nodes })
   const release = makeRelease(network.id, { head: headUnder(1, network.id, testNowMs), policy })
   const statement = signRelease(network.id, release)
@@ -85,13 +88,27 @@ test('S105 a minority that signs "completed" for a halted release changes nothin
   t.alike(ctx.pool.verdicts(ctx.hex), { tag: 'halted', stage: 2, voters: 30 })
 })
 
-test('S105 two verdicts from one slot invalidate the slot', (t) => {
-  const ctx = fleet(5_000)
+test('S105 two verdicts from one slot invalidate the slot, if the plan has no late halt', (t) => {
+  const ctx = fleet(5_000, undefined, 'fast')
   const drawn = voters(ctx, 16)
   drawn.forEach((key) => vote(ctx, key, 'completed', 18))
   t.is(ctx.pool.verdicts(ctx.hex).tag, 'completed')
   t.is(vote(ctx, drawn[0]!, 'halted'), 'accepted', 'the conflict is forwarded')
   t.alike(ctx.pool.verdicts(ctx.hex), { tag: 'none', voters: 15 })
+})
+
+test('S105 under a plan that watches, a late halt replaces the completion of its slot', (t) => {
+  const ctx = fleet(5_000)
+  const drawn = voters(ctx, 16)
+  drawn.forEach((key) => vote(ctx, key, 'completed', 18))
+  drawn.slice(0, 7).forEach((key) => vote(ctx, key, 'halted', 2))
+  t.alike(
+    ctx.pool.verdicts(ctx.hex),
+    { tag: 'completed', voters: 16 },
+    'a minority changes nothing'
+  )
+  drawn.slice(7, 9).forEach((key) => vote(ctx, key, 'halted', 2))
+  t.alike(ctx.pool.verdicts(ctx.hex), { tag: 'halted', stage: 2, voters: 16 })
 })
 
 test('S105 the verdict is the highest stage that a majority has reached', (t) => {

@@ -69,7 +69,7 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
     'lib/publisher/pack/secrets.ts',
     'lib/core/artifact/path-rules.ts',
     'lib/host/launcher/hold/headers.ts',
-    'lib/host/launcher/hold/proxy.ts',
+    'lib/host/launcher/hold/send-asset.ts',
     'lib/host/launcher/measure/closing-lines.ts',
     'lib/host/launcher/measure/failure-words.ts',
     'lib/host/launcher/port-guard.ts',

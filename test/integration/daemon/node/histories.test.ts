@@ -128,7 +128,9 @@ test('no server stays on an unproven release whose successor fails', { timeout }
     )
     const canary = /(\S+) starts 2$/m.exec(events)![1]!
     const starts = events.slice(0, events.indexOf('faults stop')).split(`${canary} starts `)
-    t.is(starts.map((text) => text[0]).join(''), ' 1232321', 'after two attempts at the successor')
+    const order = starts.map((text) => text[0]).join('')
+    // The canary may already have found the errors of release 2, and begun its second attempt.
+    t.is(order.replace(/^ 1212/, ' 12'), ' 1232321', 'after two attempts at the successor')
   }
 })
 

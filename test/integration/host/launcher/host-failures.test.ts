@@ -50,7 +50,6 @@ test('the hold proxy starts once there are descriptors again', { skip }, async (
   const imports = `import { HoldSupervisor } from '${host}launcher/hold/supervisor.js'`
   const body = `
     const hold = new HoldSupervisor(${JSON.stringify(await t.tmp())}, () => {})
-    hold.wait(1000)
     hold.open('web', () => undefined)
     print(hold.pid)
     free()

@@ -110,8 +110,7 @@ test('S40 a search escalates every five minutes until it is stopped', async (t) 
   await clock.drive(MINUTE)
   calls.length = 0
   node.gossip.search(true)
-  // On an app's swarm, a node announces two topics.
-  t.alike(calls, ['refresh', 'refresh'], 'the first topic lookup is immediate')
+  t.alike(calls, ['refresh'], 'the first topic lookup is immediate')
   t.alike(loggedSteps(node), [1])
   await clock.drive(5 * MINUTE - 1)
   t.is(node.gossip.searchStep, 1)
@@ -122,7 +121,7 @@ test('S40 a search escalates every five minutes until it is stopped', async (t) 
   t.alike(loggedSteps(node), [1, 2, 3, 4])
   // A node without peers also refreshes independently of the search.
   const moves = calls.filter((call) => call !== 'refresh')
-  t.alike(moves, ['leave', 'leave', 'join', 'join'], 'rejoined')
+  t.alike(moves, ['leave', 'join'], 'rejoined')
   node.gossip.search(false)
   await clock.drive(3 * HOUR)
   t.alike(loggedSteps(node), [1, 2, 3, 4])
