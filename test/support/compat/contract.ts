@@ -14,7 +14,8 @@ const VARIABLE = /(?:^|\.)(?:platform|arm|by|saidWord)$/
  * that a feed delivers before gossip; a cache that is written only while a step is under way; and the
  * remedies of a rollout that the dashboard takes for stalled until it has the evidence.
  */
-const OPTIONAL = /\banalysis\.evidence\.|^from=feed$|^publisher\/steps$|^rollouts\[\]\.outlook\.remedies\[/
+const OPTIONAL =
+  /\banalysis\.evidence\.|^from=feed$|^publisher\/steps$|^rollouts\[\]\.outlook\.remedies\[/
 const ID = /^[a-z0-9]{52}$|^[0-9a-f]{64}$/
 const KEYWORD = /^(?:[a-z][a-z.-]{0,30}|[A-Z][A-Z_]+)$/
 
