@@ -15,7 +15,6 @@ import { findInRoot, readInRoot } from './image-root.ts'
 import {
   bundleFolder,
   containerId,
-  containerPaths,
   writableFolder,
   containerHostname,
   type BindMount,
@@ -30,6 +29,7 @@ import { mountVolumes } from './volumes.ts'
 import { deniedToContainer } from './permissions.ts'
 import type { Command } from '../sandbox/privileges/app-environment.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
+import { containerPaths } from '../../core/records/image/container-paths.ts'
 
 /** Waits for the command, and meanwhile for any orphan. `exit` keeps the shell from using `exec`. */
 const shellInit = ['/bin/sh', '-c', '"$@"; exit', 'init']

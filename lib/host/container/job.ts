@@ -54,21 +54,6 @@ export interface ContainerJob extends ContainerName {
   readonly input?: 'stream' | 'terminal'
 }
 
-/** Paths inside a container. */
-export const containerPaths = {
-  /** Read-only; holds the next four. */
-  node: '/upswell',
-  state: '/upswell/state',
-  config: '/upswell/config',
-  params: '/upswell/params.json',
-  eras: '/upswell/eras',
-  tree: '/',
-  tmp: '/tmp'
-} as const
-
-/** The folder of a state generation that holds volumes. Only root can enter it. */
-export const volumesFolder = 'image-volumes'
-
 /** A file beside a metadata layer, if the image has no 32-bit program. */
 export const only64BitMark = 'only-64-bit'
 

@@ -6,8 +6,8 @@ import { diskMarginBytes } from '../../core/base/limits.ts'
 import { formatSize } from '../../core/base/units.ts'
 import { listFiles } from '../system/app-files.ts'
 import { freeDiskBytes, isAccessible, unlessGone } from '../system/files.ts'
-import { volumesFolder } from './job.ts'
 import { findRescued, findUnrescued } from './rescue.ts'
+import { volumesFolder } from '../../core/records/image/container-paths.ts'
 
 const blockBytes = 512
 

@@ -8,7 +8,7 @@ import { MINUTE } from '../../core/base/units.ts'
 import { errnoOf } from '../system/system-errors.ts'
 import { helperEnv } from './helper.ts'
 import { findInRoot } from './image-root.ts'
-import { containerPaths, runtimeFolder, volumesFolder } from './job.ts'
+import { runtimeFolder } from './job.ts'
 import type { BindMount, ContainerJob } from './job.ts'
 import { findRescued, findUnrescued, removeDeep } from './rescue.ts'
 import { requireRoomFor } from './volume-room.ts'
@@ -16,6 +16,7 @@ import { bindMount } from './syscalls.ts'
 import type { ContainerUser } from './user.ts'
 import { waitForLock } from '../system/file-lock.ts'
 import { syncPathSync } from '../system/files.ts'
+import { containerPaths, volumesFolder } from '../../core/records/image/container-paths.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = fs.constants
 const seedTimeoutMs = 10 * MINUTE

@@ -9,7 +9,7 @@ import { hasWithdrawn } from '../progress/own-attempt.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { suspectedHarm } from '../progress/failing-member.ts'
 import { includesId } from '../state/input.ts'
-import { hasLeftOfferUnused } from '../stages/intermittent-offers.ts'
+import { hasLeftOfferUnused } from '../progress/intermittent-offers.ts'
 import { hasHostFault } from './fault-attribution.ts'
 
 const lastingConditions = ['platform', 'requirements', 'dead-end'] as const

@@ -28,7 +28,12 @@ import type { Wait } from '../state/wait.ts'
 import { canaryEnrolment, hasClaimedPlace } from '../progress/own-attempt.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
-import { abandonedMs, holdsOffer, idleRoundsMax, nextOfferMs } from './intermittent-offers.ts'
+import {
+  abandonedMs,
+  holdsOffer,
+  idleRoundsMax,
+  nextOfferMs
+} from '../progress/intermittent-offers.ts'
 
 /** As many places as a stage has may be given up, and at least this many. */
 const idlePlacesMin = 2

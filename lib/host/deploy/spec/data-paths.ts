@@ -1,8 +1,8 @@
 /** The part of a run spec that says where the app keeps data. Its paths are those of the host. */
 import { namesStateFolder } from '../../../core/records/ota-json/editor-forms.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
-import { containerPaths, volumesFolder } from '../../container/job.ts'
 import type { RunSpec } from './runspec-format.ts'
+import { containerPaths, volumesFolder } from '../../../core/records/image/container-paths.ts'
 
 /** `PATH_MAX` of Linux. */
 const pathLengthMax = 4_096

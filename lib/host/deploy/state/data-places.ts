@@ -4,7 +4,6 @@ import { basename, dirname, join, relative, resolve } from 'node:path'
 import { persistFolder } from '../../../core/artifact/symlink-rules.ts'
 import { isWithin } from '../../../core/records/build-recipe.ts'
 import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
-import { volumesFolder } from '../../container/job.ts'
 import { isScratch, listFiles } from '../../system/app-files.ts'
 import { unlessUnreadable } from '../../system/files.ts'
 import { errnoOf } from '../../system/system-errors.ts'
@@ -13,6 +12,7 @@ import { isInAny } from '../home/walk.ts'
 import { pathsIn } from '../spec/data-paths.ts'
 import type { Installation } from '../spec/installation.ts'
 import { selectedProcesses } from '../spec/processes.ts'
+import { volumesFolder } from '../../../core/records/image/container-paths.ts'
 
 /** Of the entries that are read in the home, and again outside it. Reading more would delay a start. */
 const entriesMax = 2_000

@@ -1,6 +1,6 @@
 /** Runs the app of an image release and its other commands, each inside a container. */
 import { execInContainer, runInContainer } from '../../../container/command.ts'
-import { containerPaths, execName, type ContainerJob } from '../../../container/job.ts'
+import { execName, type ContainerJob } from '../../../container/job.ts'
 import { portExpander, expandEnv } from '../../../launcher/ports.ts'
 import type { SpawnOrder } from '../../../launcher/types.ts'
 import { defaultUmask } from '../../../sandbox/privileges/drop.ts'
@@ -17,6 +17,7 @@ import { expandPaths, settingsOf } from './container-spec.ts'
 import { NetworkNamespace } from '../../../launcher/network-namespace.ts'
 import { noop } from '../../../../core/base/noop.ts'
 import { isWithin } from '../../../../core/records/build-recipe.ts'
+import { containerPaths } from '../../../../core/records/image/container-paths.ts'
 
 export function containerOrder(app: Installation, order: SpawnOrder): SpawnOrder {
   const { env: _, ports, ...container } = settingsOf(app.spec)

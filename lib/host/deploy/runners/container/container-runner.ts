@@ -8,13 +8,7 @@ import { MIB } from '../../../../core/base/units.ts'
 import * as json from '../../../../core/records/json-format.ts'
 import { enforceable, limitsWarning } from '../../../container/cgroups.ts'
 import { missingForContainers } from '../../../container/check.ts'
-import {
-  volumesFolder,
-  layersFolder,
-  containerPaths,
-  type BindMount,
-  type ContainerJob
-} from '../../../container/job.ts'
+import { layersFolder, type BindMount, type ContainerJob } from '../../../container/job.ts'
 import { useLayer } from '../../../container/layer.ts'
 import { removeAbandoned } from '../../../container/remove.ts'
 import { removeDeep, unkeptFiles } from '../../../container/rescue.ts'
@@ -50,6 +44,7 @@ import { createContainerSpec, runnerName, settingsOf, isolationFormat } from './
 import { runContainerShadow } from './shadow.ts'
 import { isolated, removeIsolated } from './isolated.ts'
 import { orNull } from '../../../../core/base/errors.ts'
+import { containerPaths, volumesFolder } from '../../../../core/records/image/container-paths.ts'
 
 function describeIsolation(spec: RunSpec): string {
   return `a container, as its user ${settingsOf(spec).user || 'root'}`

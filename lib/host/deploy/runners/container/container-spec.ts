@@ -1,7 +1,6 @@
 /** The run spec of an image release. */
 import { join } from 'node:path'
 import { OtaError } from '../../../../core/base/errors.ts'
-import { containerPaths } from '../../../container/job.ts'
 import { decodeImageMetadata, imageMetadataFile } from '../../../../core/records/image/metadata.ts'
 import { imageSettings } from '../../../../core/records/image/settings.ts'
 import type { ImageConfig } from '../../../../core/records/image/types.ts'
@@ -15,6 +14,7 @@ import { mergeRunSpec, type Candidate, type LocalApp, readSignedFile } from '../
 import type { OtaJson } from '../../../../core/records/ota-json/types.ts'
 import type { Isolation } from '../../../../core/records/image/isolation.ts'
 import { hostNames } from '../../../../core/base/container-addresses.ts'
+import { containerPaths } from '../../../../core/records/image/container-paths.ts'
 
 export const runnerName = 'container'
 

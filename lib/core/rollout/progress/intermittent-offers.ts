@@ -8,7 +8,7 @@
  */
 import { equal } from '../../base/bytes.ts'
 import { DAY, HOUR, SECOND } from '../../base/units.ts'
-import type { RolloutContext } from '../progress/context.ts'
+import type { RolloutContext } from './context.ts'
 
 /** An installation that is online keeps its place this long without starting the release. */
 const keptMs = { hotfix: 30 * SECOND, usual: HOUR }
