@@ -34,16 +34,13 @@ export class NodePoller {
   remember(nodes: readonly KnownNode[]): void {
     const { trustState } = this.#authority
     this.#known = new Map(
-      nodes.map((node) => [
-        node.key,
-        { name: node.names[0]?.name ?? '', isRevoked: isRevoked(node, trustState) }
-      ])
+      nodes.map((node) => [node.key, { ...node, isRevoked: isRevoked(node, trustState) }])
     )
   }
 
   /** The name under which this home last saw a node, or null. */
   rememberedName(key: string): string | null {
-    return this.#known.get(key)?.name || null
+    return this.#known.get(key)?.names[0]?.name || null
   }
 
   /** For how long there has been a peer; 0 without one. */
@@ -106,7 +103,10 @@ export class NodePoller {
       isPublic: trust ? !isPrivate(trust.body) : false,
       nowMs,
       known: this.#known,
-      ageMaxMs: peers === 0 ? null : this.#ageMaxMs(intervalMs)
+      // A node is offline if it missed the first poll, or the last two.
+      ageMaxMs: peers === 0 ? null : Math.min(this.connectedForMs, 2 * intervalMs + answerMs),
+      isFirstPoll: peers > 0 && this.connectedForMs < answerMs,
+      isTableFull: (table?.size ?? 0) >= statusRecordsMax
     })
     const total = Math.max(nodes.length, this.#peer.census(), table?.estimatedNodes ?? 0)
     return {
@@ -118,13 +118,5 @@ export class NodePoller {
       total: total > statusRecordsMax ? total : nodes.length,
       nodes
     }
-  }
-
-  /** A node is offline if it missed the first poll, or the last two. */
-  #ageMaxMs(intervalMs: number): number {
-    const { connectedForMs } = this
-    return connectedForMs < answerMs
-      ? Infinity
-      : Math.min(connectedForMs, 2 * intervalMs + answerMs)
   }
 }

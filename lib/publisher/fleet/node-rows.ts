@@ -1,5 +1,6 @@
-/** Joins status reports, memberships and the census into one row per node. */
+/** Joins status reports, memberships, the census and this home's memory into one row per node. */
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
+import { pluralize } from '../../core/base/format-text.ts'
 import { HOUR } from '../../core/base/units.ts'
 import type { CensusMember } from '../../core/evidence/census/census-set.ts'
 import { networkRules } from '../../core/evidence/modes.ts'
@@ -15,9 +16,9 @@ import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import { describeReason } from '../../core/records/describe-reason.ts'
 import type { VersionRates } from '../../core/records/status-report.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
-import { shownName } from '../members/known-nodes.ts'
-import type { Comparison, NodeRow, Rates, RolloutSummary } from './types.ts'
+import { fromZ32, toShortZ32, toZ32 } from '../../core/trust/z32.ts'
+import { retentionMs, shownName, type KnownNode } from '../members/known-nodes.ts'
+import type { Absence, Comparison, NodeRow, Rates, RolloutSummary, Serving } from './types.ts'
 
 export interface NodeRowInput {
   readonly statuses: readonly KnownStatus[]
@@ -31,9 +32,15 @@ export interface NodeRowInput {
   readonly nowMs: number
   /** Nodes with an older report are offline. Null if there is no peer to ask. */
   readonly ageMaxMs: number | null
+  /** Set while nodes still have time to answer the first poll. No node is offline yet for its silence. */
+  readonly isFirstPoll?: boolean
   /** What this home remembers of nodes, by z32 key. */
-  readonly known?: ReadonlyMap<string, { readonly name: string; readonly isRevoked: boolean }>
+  readonly known?: ReadonlyMap<string, RememberedNode>
+  /** Whether peers have had to drop statuses for lack of room, so that a missing one means nothing. */
+  readonly isTableFull?: boolean
 }
+
+export type RememberedNode = KnownNode & { readonly isRevoked: boolean }
 
 type Releases = ReadonlyMap<string, KnownRelease>
 
@@ -45,16 +52,22 @@ export function buildNodeRows(input: NodeRowInput): readonly NodeRow[] {
   const releases = new Map(input.releases.map((known) => [prefixOf(known.id), known]))
   const censusAges = new Map(input.census.map(({ hex, signedMs }) => [hex, input.nowMs - signedMs]))
   // A node with a much newer census has stopped sending its status, but is not offline.
-  const statuses = input.statuses.filter(
-    ({ key, ageMs }) => ageMs < HOUR + Math.max(0, censusAges.get(toHex(key)) ?? Infinity)
-  )
-  const reported = new Set(statuses.map(({ key }) => toHex(key)))
-  const others = input.census.filter(({ hex }) => !reported.has(hex))
+  const sendsStatus = (key: Bytes, ageMs: number): boolean =>
+    ageMs < HOUR + Math.max(0, censusAges.get(toHex(key)) ?? Infinity)
+  const statuses = input.statuses.filter(({ key, ageMs }) => sendsStatus(key, ageMs))
+  const reported = new Set(statuses.map(({ key }) => toZ32(key)))
+  // Peers keep statuses only in memory, so after their restart only this home knows such a node.
+  const missing = [...(input.known?.values() ?? [])]
+    .filter((node) => !reported.has(node.key) && isExpected(input, node))
+    .filter(({ key, seenMs }) => sendsStatus(fromZ32(key), input.nowMs - seenMs))
+  for (const { key } of missing) reported.add(key)
+  const others = input.census.filter(({ key }) => !reported.has(toZ32(key)))
   const names = new Map(
     statuses.map(({ key, report }) => [toShortZ32(key), shownName(report.name)])
   )
   return [
     ...statuses.map((status) => statusRow(input, releases, status, names)),
+    ...missing.map((node) => rememberedRow(input, releases, node)),
     ...others.map((member) => censusRow(input, releases, member))
   ].toSorted((a, b) => collator.compare(a.name, b.name) || collator.compare(a.key, b.key))
 }
@@ -71,7 +84,8 @@ function statusRow(
   const labelOf = (id: Bytes): string => releases.get(prefixOf(id))?.body.label || toShortZ32(id)
   const membership = input.pool.memberOf(key)
   const ownLabels = Object.fromEntries(report.labels.map(({ name, value }) => [name, value]))
-  const isCurrent = input.ageMaxMs !== null && ageMs <= input.ageMaxMs
+  const hasAnswered = input.ageMaxMs !== null && ageMs <= input.ageMaxMs
+  const isCurrent = report.hasStopped !== true && (hasAnswered || input.isFirstPoll === true)
   const rates = report.rates && {
     release: toZ32(report.rates.release),
     old: toRates(report.rates.old),
@@ -79,7 +93,7 @@ function statusRow(
   }
   const subject = report.state === 'failed' && target !== null ? `${labelOf(target)}: ` : ''
   const faults = isCurrent ? faultsOf(input, status) : undefined
-  const departure = isCurrent ? null : departureOf(input, status)
+  const departure = isCurrent ? null : departureOf(input, key, report)
   const isRevoked = membership === null && input.known?.get(toZ32(key))?.isRevoked === true
   const detailsWith = (invite: string): readonly string[] => [
     departure === 'stopped' ? 'shut down' : '',
@@ -96,7 +110,7 @@ function statusRow(
     (isRevoked ? ['revoked', invite] : detailsWith(invite)).filter((text) => text !== '').join('; ')
   return {
     key: toZ32(key),
-    name: shownName(report.name) || toShortZ32(key),
+    name: shownName(report.name) || rememberedName(input, key),
     labels: { ...ownLabels, ...membership?.labels },
     kind: report.kind,
     member: membership !== null,
@@ -107,6 +121,7 @@ function statusRow(
     version: running && labelOf(running),
     target: target && toZ32(target),
     state: isCurrent ? report.state : input.ageMaxMs === null ? 'unknown' : 'offline',
+    ...(isCurrent && !hasAnswered && { unconfirmed: true }),
     ...(!isCurrent && { lastState: report.state }),
     ...(departure !== null && { departure }),
     ageMs,
@@ -162,10 +177,14 @@ function faultsOf({ nowMs }: NodeRowInput, { report, ageMs }: KnownStatus): Node
   return { ...report.faults, clock: { aheadMs } }
 }
 
-/** Null for a library, for a stranger or revoked node, and for an older one that gives no notice. */
+/**
+ * Whether a silent server was shut down in order. Null for a library, for a stranger or revoked node,
+ * and for an older one that does not announce a shutdown.
+ */
 function departureOf(
   { pool, nowMs }: NodeRowInput,
-  { key, report }: KnownStatus
+  key: Bytes,
+  report: Pick<KnownStatus['report'], 'kind' | 'hasStopped'>
 ): NonNullable<NodeRow['departure']> | null {
   if (report.kind !== 'daemon') return null
   if (report.hasStopped === true) return 'stopped'
@@ -180,29 +199,123 @@ function departureOf(
   return givesNotice && (!knowsMembers || isInvited) ? 'lost' : null
 }
 
+/** Whether a remembered node is a server of the fleet, so that its silence is worth showing. */
+function isExpected({ pool, nowMs, isTableFull }: NodeRowInput, node: RememberedNode): boolean {
+  if (isTableFull === true || node.isRevoked || node.program !== undefined) return false
+  if (node.channel === undefined || nowMs - node.seenMs >= retentionMs) return false
+  // No peer may know the membership of a node that had no other member as a peer.
+  const wasAlone = node.isAlone === true && node.slots.length > 0
+  return wasAlone || pool.memberOf(fromZ32(node.key)) !== null || !networkRules(pool).knowsMembers
+}
+
+function rememberedRow(input: NodeRowInput, releases: Releases, node: RememberedNode): NodeRow {
+  const { pool, nowMs, ageMaxMs, isFirstPoll } = input
+  const key = fromZ32(node.key)
+  // The node may have upgraded or shut down since this home last saw it.
+  const presence = pool.presence?.get(toHex(key))
+  const isNewer = presence !== undefined && presence.signedMs > node.seenMs
+  const remembered = node.last?.release ? prefixOf(fromZ32(node.last.release)) : ''
+  const running = releases.get(isNewer ? presence.running : remembered) ?? null
+  const hasStopped = isNewer ? presence.state === 'left' : node.last?.hasStopped
+  const report = { kind: 'daemon', ...(hasStopped !== undefined && { hasStopped }) } as const
+  const departure = departureOf(input, key, report)
+  const mayAnswer = isFirstPoll === true && departure !== 'stopped'
+  return {
+    ...rowWithoutStatus(input, key, running),
+    ...(node.slots.length > 0 && { member: true }),
+    channel: node.channel ?? null,
+    state: ageMaxMs === null ? 'unknown' : 'offline',
+    ...(mayAnswer ? { unconfirmed: true } : departure !== null && { departure }),
+    ageMs: Math.max(0, nowMs - (isNewer ? presence.signedMs : node.seenMs)),
+    detail: departure === 'stopped' ? 'shut down' : 'has not answered since it was last seen'
+  }
+}
+
 function censusRow(input: NodeRowInput, releases: Releases, member: CensusMember): NodeRow {
   // A census record is up to an hour old.
   const presence = input.pool.presence?.get(member.hex)
   const isNewer = presence !== undefined && presence.heardMs >= member.signedMs
   const running = releases.get(isNewer ? presence.running : member.running) ?? null
-  const membership = input.pool.memberOf(member.key)
   return {
-    key: toZ32(member.key),
-    name: input.known?.get(toZ32(member.key))?.name || toShortZ32(member.key),
+    ...rowWithoutStatus(input, member.key, running),
+    channel: (running ?? releases.get(member.about))?.body.channel ?? null,
+    state: 'unknown',
+    ageMs: Math.max(0, input.nowMs - member.signedMs),
+    detail: 'no status received; listed from the hourly census'
+  }
+}
+
+function rowWithoutStatus(
+  input: NodeRowInput,
+  key: Bytes,
+  running: KnownRelease | null
+): Omit<NodeRow, 'channel' | 'state' | 'ageMs' | 'detail'> {
+  const membership = input.pool.memberOf(key)
+  return {
+    key: toZ32(key),
+    name: rememberedName(input, key),
     labels: membership?.labels ?? {},
     kind: null,
     member: membership !== null,
-    channel: (running ?? releases.get(member.about))?.body.channel ?? null,
     release: running && toZ32(running.id),
     version: running && (running.body.label || toShortZ32(running.id)),
     target: null,
-    state: 'unknown',
-    ageMs: Math.max(0, input.nowMs - member.signedMs),
     reason: null,
     rates: null,
-    rollout: null,
-    detail: 'no status received; listed from the hourly census'
+    rollout: null
   }
+}
+
+function rememberedName({ known }: NodeRowInput, key: Bytes): string {
+  return known?.get(toZ32(key))?.names[0]?.name || toShortZ32(key)
+}
+
+/** Why a node does not count as serving now; null if it has just reported a working app. */
+export function absenceOf(node: NodeRow): Absence | null {
+  const { state, lastState, departure, unconfirmed, release, faults } = node
+  if (departure === 'stopped') return 'stopped'
+  if (state === 'unknown' || unconfirmed === true) return 'unknown'
+  if (state === 'offline' || lastState !== undefined) return 'offline'
+  const hasApp = release !== null && faults?.app === undefined
+  return hasApp && state !== 'down' && state !== 'unhealthy' ? null : 'down'
+}
+
+export function isServing(node: NodeRow): boolean {
+  return absenceOf(node) === null
+}
+
+const absenceTexts: Readonly<Record<Absence, string>> = {
+  down: 'without a working app',
+  stopped: 'shut down',
+  offline: 'not answering',
+  unknown: 'unknown'
+}
+
+/**
+ * Counts the nodes that serve now, on any release. Each row stands for `scale` nodes. A program with
+ * the library counts only while it is online, since users close their programs.
+ */
+export function countServing(rows: readonly NodeRow[], scale = 1): Serving {
+  const absences = rows
+    .filter(({ revoked }) => revoked !== true)
+    .filter(({ kind, lastState }) => kind !== 'library' || lastState === undefined)
+    .map(absenceOf)
+  const count = (absence: Absence | null): number =>
+    Math.round(scale * absences.filter((other) => other === absence).length)
+  const absent = {
+    down: count('down'),
+    stopped: count('stopped'),
+    offline: count('offline'),
+    unknown: count('unknown')
+  }
+  const serving = count(null)
+  const nodes = Object.values(absent).reduce((sum, one) => sum + one, serving)
+  const notes = (Object.keys(absent) as Absence[])
+    .filter((absence) => absent[absence] > 0)
+    .map((absence) => `${absent[absence]} ${absenceTexts[absence]}`)
+  const share = `${scale > 1 ? 'about ' : ''}${serving} of ${pluralize(nodes, 'node')} serving`
+  const text = notes.length === 0 ? share : `${share} (${notes.join(', ')})`
+  return { nodes, serving, ...absent, text }
 }
 
 function toRates({ requests, errors, p50Us, p95Us }: VersionRates): Rates {

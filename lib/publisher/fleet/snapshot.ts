@@ -11,7 +11,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { signerLabels } from '../drafts/control.ts'
 import type { ChannelStatus, RolloutObserver } from './rollout-observer.ts'
-import type { FleetSnapshot, ReleaseRow, TrustSummary } from './types.ts'
+import type { FleetSnapshot, NodeRow, ReleaseRow, TrustSummary } from './types.ts'
 import { trustFacts, type TrustFacts } from '../../core/problems/facts.ts'
 
 /** Polls the observer for everything that the dashboard shows. A monitor passes its uptime. */
@@ -36,6 +36,7 @@ export function takeSnapshot(
   const unheard = isInUse ? unheardFleet({ ...list, runsForMs }) : []
   return {
     ...list,
+    nodes: list.nodes.map(withConfirmedState),
     network: toZ32(trustState.network),
     name: trustState.trust?.body.name ?? null,
     trust: summarizeTrust(trustState, list.atMs),
@@ -43,6 +44,12 @@ export function takeSnapshot(
     rollouts: rows.map(({ progress }) => progress),
     releases: releases.toSorted((a, b) => b.issuedMs - a.issuedMs)
   }
+}
+
+/** A report from before this connection does not say what the node does now. */
+function withConfirmedState(node: NodeRow): NodeRow {
+  if (node.unconfirmed !== true) return node
+  return { ...node, state: 'unknown', ...(node.kind !== null && { lastState: node.state }) }
 }
 
 /** The current problems of these channels, worst first. */

@@ -46,7 +46,9 @@ export type NodeRow = {
   readonly target: string | null
   /** As reported, `offline` if it does not answer, or `unknown`. */
   readonly state: string
-  /** What it last reported, if that is too old to be its `state`. */
+  /** Set in the first seconds of a connection, until the node has answered. */
+  readonly unconfirmed?: true
+  /** What it last reported, if it has shut down since, or that is too old to be its `state`. */
   readonly lastState?: string
   /** For a server that does not answer: whether it was shut down in order. Absent if unknown. */
   readonly departure?: 'stopped' | 'lost'
@@ -76,6 +78,14 @@ export type NodeRow = {
   readonly detail: string
   /** Present if the node still has its invite file: `detail` without that note. */
   readonly detailWithoutInvite?: string
+}
+
+/** Why a node does not count as serving: it has no working app, was shut down, does not answer, or has yet to. */
+export type Absence = 'down' | 'stopped' | 'offline' | 'unknown'
+
+/** How many nodes serve now, on any release, and why the others do not. In a sample, these are estimates. */
+export type Serving = Readonly<Record<Absence | 'nodes' | 'serving', number>> & {
+  readonly text: string
 }
 
 /** What a view is based on. */

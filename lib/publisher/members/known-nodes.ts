@@ -41,6 +41,10 @@ const nodeFormat = json.struct({
   hasInvite: json.optional(json.boolean),
   /** Whether its last status said that no other member is among its peers. */
   isAlone: json.optional(json.boolean),
+  /** The release in its last status, and whether that status announced a shutdown. */
+  last: json.optional(
+    json.struct({ release: json.optional(json.id), hasStopped: json.optional(json.boolean) })
+  ),
   /** Set for a program that uses the library. */
   program: json.optional(json.struct({ firstSeenMs: json.number })),
   /** The date of its earliest membership. */
@@ -114,13 +118,19 @@ export function mergeNodes(
     const names = current.name === '' ? entry.names : [current, ...former].slice(0, maxNames)
     const seenMs = Math.max(entry.seenMs, nowMs - status.ageMs)
     // Peers may pass on a status that is older than the one that this home saw.
-    const isAlone = seenMs > entry.seenMs ? status.report.isAlone === true : entry.isAlone
-    const { channel, group, hasInvite = entry.hasInvite } = status.report
+    const isNewer = seenMs > entry.seenMs
+    const isAlone = isNewer ? status.report.isAlone === true : entry.isAlone
+    const { channel, group, running, hasStopped, hasInvite = entry.hasInvite } = status.report
+    const last = {
+      ...(running && { release: toZ32(running) }),
+      ...(hasStopped !== undefined && { hasStopped })
+    }
     nodes.set(entry.key, {
       ...entry,
       names,
       channel,
       seenMs,
+      ...(isNewer && { last }),
       ...(group && { group }),
       ...(status.report.kind === 'library' && {
         program: entry.program ?? { firstSeenMs: seenMs }

@@ -1,4 +1,5 @@
 /** Finds the nodes that do not serve a release. */
+import { formatAge } from '../../core/base/quantities.ts'
 import { describeReason } from '../../core/records/describe-reason.ts'
 import { readIsOldVersionUnhealthy } from '../../core/records/released-sentences.ts'
 import type { NodeRow } from '../fleet/types.ts'
@@ -37,8 +38,9 @@ export function lackingNodes(
     })
 }
 
-function describeNode({ state, version, reason }: NodeRow): string {
+function describeNode({ kind, state, version, reason, ageMs }: NodeRow): string {
   const has = version === null ? 'no release' : `on ${version}`
+  if (kind === null && state === 'offline') return `offline, last seen ${formatAge(ageMs)}`
   const cause = reason === null ? '' : `: ${describeReason(reason)}`
   if (state === 'failed' && readIsOldVersionUnhealthy(reason))
     return `still ${has}${cause}; the node will try again by itself`

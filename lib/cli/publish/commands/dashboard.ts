@@ -1,6 +1,6 @@
-import { OtaError } from '../../../core/base/errors.ts'
+import { errorMessage, OtaError } from '../../../core/base/errors.ts'
 import { sleep } from '../../../core/base/sleep.ts'
-import { SECOND } from '../../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { parseUrl } from '../../../core/base/url-login.ts'
 import { heldBackByChannel } from '../../../publisher/fleet/held-back.ts'
 import { recordAdoption } from '../../../publisher/dashboard/adoption.ts'
@@ -24,6 +24,8 @@ import { sentences } from '../../../core/records/released-sentences.ts'
 const syncMs = 8 * SECOND
 /** How often a fleet without rollouts and problems is looked at. A request gets a current view. */
 const restMs = 5 * SECOND
+/** How often an unchanged list of nodes is saved. After a crash, "last seen" can be this much too early. */
+const rememberMs = 10 * MINUTE
 
 /** `dashboard`: serves the fleet's page and metrics, and calls the webhook, until it is stopped. */
 export async function dashboard(context: CommandContext): Promise<CommandResult> {
@@ -38,7 +40,7 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
   if (context.dryRun) return { message: 'would serve the dashboard' }
   const warn = (text: string): void => out.warn(text)
   const webhook = webhookOptions && (await Webhook.open({ ...publisher, warn }, webhookOptions))
-  return await withObserver(context, home, async ({ observer }) => {
+  return await withObserver(context, home, async ({ observer, peer }) => {
     let data: DashboardData = { ...takeSnapshot(observer, authority.trustState), adoption: {} }
     const startedMs = clock.steadyMs()
     let lookedMs = startedMs
@@ -53,6 +55,7 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
     const { url } = server
     let before = data
     const problemEvents = new ProblemEvents()
+    let remembered = { nodes: '', atMs: -Infinity }
     let revokes = revokesVersion(authority.trustState)
     try {
       if (!server.isLoopback)
@@ -74,6 +77,13 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
         }
         if (fleet.rollouts.some(({ state, failures }) => state === 'halted' || failures > 0))
           await recordFailures(publisher, authority.trustState, observer, observer.poll())
+        // After a power failure, only this home can tell that a node has not returned.
+        const nodes = fleet.nodes.map((node) => [node.key, node.release, node.departure]).join()
+        if (lookedMs - remembered.atMs >= (nodes === remembered.nodes ? rememberMs : restMs)) {
+          remembered = { nodes, atMs: lookedMs }
+          await peer.rememberNodes().catch((error: unknown) => warn(errorMessage(error)))
+          await observer.load()
+        }
         before = fleet
         const endMs = clock.steadyMs() + (isSynced && isAtRest(fleet) ? restMs : 0)
         do await sleep(clock, SECOND, signal)

@@ -127,7 +127,9 @@ test('a row shows faults, names other nodes, and tells a revoked node from a str
   ]
   const rows = buildNodeRows({
     statuses: reports.map((report, i) => ({ key: keys[i]!, ageMs: 0, report })),
-    known: new Map([[toZ32(keys[2]!), { name: 'c', isRevoked: true }]]),
+    known: new Map([
+      [toZ32(keys[2]!), { key: 'c', names: [], slots: [], seenMs: 0, isRevoked: true }]
+    ]),
     census: [],
     releases: [],
     pool: { memberOf: () => null, isOpen: false },

@@ -1,8 +1,7 @@
 /** What `--wait` says about nodes before it exits 0. */
 import test from 'brittle'
-import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
-import { DAY, HOUR, SECOND } from '../../../../lib/core/base/units.ts'
+import { HOUR, SECOND } from '../../../../lib/core/base/units.ts'
 import { readReleasedReason } from '../../../../lib/core/records/released-sentences.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
@@ -20,20 +19,12 @@ test('a success names nodes by their newest report, and those that peers forgot'
   const fleet = new SimulatedFleet({ nodes: 3 })
   fleet.release(1, compilePlan('fast', { nodes: 3 }))
   const release = fleet.trustState.releases[0]!
-  const known = [
-    { name: 'forgotten', channel: 'stable', ageMs: HOUR },
-    { name: 'staging', channel: 'beta', ageMs: HOUR },
-    { name: 'retired', channel: 'stable', ageMs: 30 * DAY }
-  ].map(({ name, channel, ageMs }, index) => {
-    const seenMs = fleet.nowMs - ageMs
-    const key = toZ32(fleet.nodes[index]!.key)
-    return { key, names: [{ name, seenMs }], slots: [], channel, seenMs }
-  })
+  const forgotten = makeRow('forgotten', { kind: null, state: 'offline', ageMs: HOUR })
   let reads = 0
   const read = () => {
     const answer = ++reads < 3 ? { state: 'running', ageMs: HOUR } : { state: 'down', ageMs: 0 }
     const held = Array.from({ length: 11 }, (_, i) => makeRow(`held${i}`, { ageMs: 0 }))
-    const nodes = [makeRow('web', { release: toZ32(release.id), ...answer }), ...held]
+    const nodes = [makeRow('web', { release: toZ32(release.id), ...answer }), forgotten, ...held]
     return { nodes, sample: false, atMs: fleet.nowMs }
   }
   const observer = {
@@ -43,8 +34,7 @@ test('a success names nodes by their newest report, and those that peers forgot'
       { channel: 'stable', release, state: 'completed', nodeRows: nodes }
     ]
   }
-  const disk = { read: () => Promise.resolve(fromText(JSON.stringify({ v: 1, nodes: known }))) }
-  const publisher = { clock: { ...realClock(), steadyMs: () => 0 }, disk, paths: { home: 'home' } }
+  const publisher = { clock: { ...realClock(), steadyMs: () => 0 } }
   const warnings: string[] = []
   const out = { warn: (text: string) => warnings.push(text) }
   const { code, lacking } = (await confirmSuccess(
@@ -60,6 +50,7 @@ test('a success names nodes by their newest report, and those that peers forgot'
     ['web', 'forgotten']
   )
   t.is(names.length, 13)
+  t.ok(/forgotten \(offline, last seen .+ ago\)/.test(warnings.join()))
   for (const name of names) t.ok(warnings.join().includes(name), name)
 })
 
