@@ -2,11 +2,10 @@
 import { listFirst } from '../base/format-text.ts'
 import type { NodePace } from '../records/node-pace.ts'
 import type { RolloutView } from '../rollout/state/decision.ts'
-import { listNodes, type NamedNodes } from '../rollout/state/node-names.ts'
+import { listNodes, type NamedNodes } from '../rollout/state/members.ts'
 import type { NodeFacts } from './facts.ts'
 import type { Problem } from './types.ts'
-import { describeWait } from '../rollout/state/wait-text.ts'
-import type { Wait } from '../rollout/state/wait.ts'
+import { describeWait, type Wait } from '../rollout/state/wait.ts'
 
 export type OutlookNode = NodeFacts & {
   readonly pace?: NodePace | undefined

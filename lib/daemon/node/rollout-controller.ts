@@ -13,11 +13,10 @@ import { firstInstallFailure } from '../../core/cutover/quarantine.ts'
 import { FirstInstallCheck } from '../../net/replica/first-install.ts'
 import { FirstInstallSources } from '../../net/replica/first-install-sources.ts'
 import { Participant } from '../../net/replica/participant.ts'
-import type { VoteRequest } from '../../core/rollout/approval/draft-vote.ts'
+import type { VoteRequest } from '../../core/rollout/approval/votes.ts'
 import type { Decision } from '../../core/rollout/state/decision.ts'
 import { type DecideInput, includesId } from '../../core/rollout/state/input.ts'
-import type { RolloutMemory } from '../../core/rollout/state/memory.ts'
-import { mapRolloutTimes } from '../../core/rollout/state/memory-times.ts'
+import { mapRolloutTimes, type RolloutMemory } from '../../core/rollout/state/memory.ts'
 import {
   mayExceedMaxPause,
   findOperatorBlock

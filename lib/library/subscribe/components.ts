@@ -34,7 +34,7 @@ import type { CipherLookup } from '../../core/trust/private/core-cipher.ts'
 import { type Own, openReplica } from '../../net/replica/replication.ts'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { coresOf } from '../../core/records/authority/platforms.ts'
-import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
+import { selectArtifact } from '../../core/rollout/eligibility/eligibility.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { StoreOptions } from '../../net/feed/store-session.ts'
 

@@ -1,7 +1,7 @@
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import type { ReleaseStore } from '../feed/release-store.ts'
 import type { ReleaseSources } from '../../core/rollout/state/input.ts'
-import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
+import { selectArtifact } from '../../core/rollout/eligibility/eligibility.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 

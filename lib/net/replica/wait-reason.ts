@@ -1,6 +1,6 @@
 import { statusReason, type StatusReason } from '../../core/records/status-reason.ts'
 import type { NodeState } from '../../core/records/status-report.ts'
-import type { CheckKind } from '../../core/rollout/state/check-outcome.ts'
+import type { CheckKind } from '../../core/rollout/state/decision.ts'
 
 /** Replacements for condition texts that may quote local paths, settings or the operator. */
 const publicTexts: Readonly<Record<string, string>> = {

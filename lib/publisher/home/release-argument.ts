@@ -79,7 +79,7 @@ export async function loadNarrowing(
   { channel, pool }: LabelScope = {}
 ): Promise<NarrowReleases> {
   // Imported on demand: most labels name one release.
-  const { narrowToCurrent } = await import('../../core/rollout/outcome/shared-label.ts')
+  const { narrowToCurrent } = await import('../../core/rollout/outcome/in-service.ts')
   const { loadStoredEvidence } = await import('./stored-evidence.ts')
   const evidence = pool ?? (await loadStoredEvidence(publisher, { trustState }))
   const fleet = { trustState, pool: evidence, nowMs: publisher.clock.wallMs() }

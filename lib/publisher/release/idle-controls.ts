@@ -11,7 +11,7 @@ import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { WidenTarget } from '../drafts/control.ts'
 import { intermittentProgress } from '../../core/rollout/outcome/intermittent-progress.ts'
 import { networkRules } from '../../core/evidence/modes.ts'
-import { unacceptedFailures } from '../../core/rollout/state/accepted-failures.ts'
+import { unacceptedFailures } from '../../core/rollout/state/failures.ts'
 
 export interface ControlledFleet extends FleetKnowledge {
   readonly statuses: readonly { readonly key: Bytes; readonly report: StatusReport }[]

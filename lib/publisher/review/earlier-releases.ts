@@ -10,7 +10,7 @@ import {
   endsRolloutOf,
   type ReleaseFacts
 } from '../../core/rollout/state/release-facts.ts'
-import { followersOf } from '../../core/rollout/state/liveness.ts'
+import { followersOf } from '../../core/rollout/state/members.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'

@@ -25,12 +25,12 @@ export const incidentMutants: Readonly<Record<string, Mutant>> = {
       ['core/rollout/decide/choose-action.js', 'busyWith !== undefined &&', 'false &&'],
       // Otherwise it would still stop before its handover, because another canary runs the release.
       [
-        'core/rollout/stages/replaced-canary.js',
+        'core/rollout/stages/upgrade-turn.js',
         '|| !needsFirstSuccess',
         '|| !needsFirstSuccess || facts.rollout.resume > 0'
       ],
       [
-        'core/rollout/stages/replaced-canary.js',
+        'core/rollout/stages/upgrade-turn.js',
         'return hasOtherCanary(context, run) ||',
         'return (run.resume === 0 && hasOtherCanary(context, run)) ||'
       ]

@@ -7,9 +7,7 @@ const crashes = (step?: HardStep): boolean => step?.tag === 'release' && step.qu
 export const networkMutants: Readonly<Record<string, Mutant>> = {
   'widen-accepts-all': {
     description: 'in an open network, a widen accepts later failures too',
-    edits: [
-      ['core/rollout/state/accepted-failures.js', 'isWidenedToAll(trustState, facts.id)', 'true']
-    ],
+    edits: [['core/rollout/state/failures.js', 'isWidenedToAll(trustState, facts.id)', 'true']],
     network: 'open',
     suits: ({ servers, isStaged, steps: [first, second] }) =>
       servers >= 3 && !isStaged && crashes(first) && second?.tag === 'widen'

@@ -44,7 +44,7 @@ import {
 import type { PublisherContext } from '../../../publisher/context.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
 import { openAuthority } from '../../../publisher/trust-store.ts'
-import { describeWaits } from '../../../core/rollout/state/wait-text.ts'
+import { describeWaits } from '../../../core/rollout/state/wait.ts'
 
 const NODES_MAX = 1_000_000
 const FOLLOWERS_MAX = 100_000

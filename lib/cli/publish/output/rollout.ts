@@ -11,7 +11,7 @@ import { stateSentence } from '../../../publisher/dashboard/page/wording.ts'
 import { haltEvidence } from '../../../publisher/fleet/rollout-state.ts'
 import { successText } from '../../shared/success-text.ts'
 import { planSummary } from './plan.ts'
-import { describeWaits } from '../../../core/rollout/state/wait-text.ts'
+import { describeWaits } from '../../../core/rollout/state/wait.ts'
 
 /** A rollout for `--json`. */
 export function rolloutData(row: ChannelStatus) {

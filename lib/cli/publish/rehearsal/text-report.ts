@@ -6,8 +6,7 @@ import type { PhaseSnapshot, SimulationResult } from '../../../publisher/sim/res
 import type { SimulationSummary } from '../../../publisher/sim/summary.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
-import { describeWait, describeWaits } from '../../../core/rollout/state/wait-text.ts'
-import type { Wait } from '../../../core/rollout/state/wait.ts'
+import { describeWait, describeWaits, type Wait } from '../../../core/rollout/state/wait.ts'
 
 /** Describes how a run ended: `halted in stage 1 of 18 after 4.1 h`. */
 export function formatEnding({

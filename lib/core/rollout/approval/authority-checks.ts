@@ -1,18 +1,58 @@
 /** Checks of signed state that can block a release: trust, quorum, controls and attestations. */
 import type { Code } from '../../base/error-codes.ts'
+import { formatTimeSpan } from '../../base/quantities.ts'
 import { HOUR } from '../../base/units.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
+import type { Endorsement } from '../../evidence/roles/types.ts'
+import { endorserOf } from '../../records/authority/approval-extensions.ts'
+import { artifactIndex } from '../../records/authority/platforms.ts'
+import type { Policy } from '../../records/authority/policy.ts'
 import { ROLE } from '../../records/authority/roles.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
 import { isTrustExpired } from '../../trust/state/derive-state.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
-import { checkEndorsement } from './endorsement.ts'
-import { checkVotes } from './vote-result.ts'
+import type { CheckOutcome } from '../state/decision.ts'
 import type { ReleaseAuthorization } from '../state/release-facts.ts'
-import type { CheckOutcome } from '../state/check-outcome.ts'
-import { artifactIndex } from '../../records/authority/platforms.ts'
-import { formatTimeSpan } from '../../base/quantities.ts'
+import { checkVotes } from './votes.ts'
+
+export interface EndorsementContext {
+  readonly pool: Pick<PoolView, 'endorsement'>
+  readonly nowMs: number
+}
+
+const stateTexts: Readonly<Record<Endorsement['state'], string>> = {
+  given: 'endorses it',
+  missing: 'has not endorsed it',
+  over: 'endorsed it, but the endorsement has expired',
+  'taken-back': 'has withdrawn its endorsement',
+  contradicts: 'signed conflicting endorsements'
+}
+
+/** In addition to the quorum, a release may require endorsement by one key outside the trust. */
+export function checkEndorsement(
+  { pool, nowMs }: EndorsementContext,
+  hex: string,
+  { ext }: Policy
+): CheckOutcome {
+  const endorser = endorserOf(ext)
+  if (endorser === 'none') return { ok: true, text: 'no endorsement required' }
+  if (endorser === 'unreadable') {
+    return { ok: false, text: 'the endorser in the policy cannot be read', code: 'POLICY_INVALID' }
+  }
+  const { state } = pool.endorsement(hex, nowMs)
+  const text = `${endorser.name} ${stateTexts[state]}`
+  return state === 'given' ? { ok: true, text } : { ok: false, text, code: 'NOT_ENDORSED' }
+}
+
+/** When the current endorsement expires, or null. */
+export function endorsementExpiryMs(
+  { pool, nowMs }: EndorsementContext,
+  hex: string
+): number | null {
+  const { state, untilMs } = pool.endorsement(hex, nowMs)
+  return state === 'given' ? untilMs : null
+}
 
 /** The inputs of the checks at one point in time. */
 export interface AuthorityCheckInput {

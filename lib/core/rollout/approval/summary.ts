@@ -1,8 +1,7 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { endorserOf } from '../../records/authority/approval-extensions.ts'
-import { checkEndorsement } from './endorsement.ts'
-import { checkVotes } from './vote-result.ts'
-import type { AuthorityCheckInput } from './authority-checks.ts'
+import { checkEndorsement, type AuthorityCheckInput } from './authority-checks.ts'
+import { checkVotes } from './votes.ts'
 import { findHeldRelease } from '../../trust/state/derive-state.ts'
 
 /** Approvals other than signatures. Each is null if it does not apply. */

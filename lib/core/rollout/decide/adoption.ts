@@ -8,7 +8,16 @@ import { SECOND } from '../../base/units.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
 import { hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
-import { channelMembers } from '../state/channel-members.ts'
+import {
+  channelMembers,
+  followersOf,
+  isCensusOver,
+  isFollowedWithApp,
+  isGone,
+  isOffline,
+  livenessOf,
+  presenceIntervalMs
+} from '../state/members.ts'
 import { isWatched } from '../stages/halt.ts'
 import {
   haltStageOf,
@@ -18,12 +27,10 @@ import {
   tallyOf,
   type RolloutContext
 } from '../progress/context.ts'
-import { isFollowedWithApp, presenceIntervalMs } from '../state/liveness.ts'
-import { followersOf, isCensusOver, isGone, isOffline, livenessOf } from '../state/liveness.ts'
 import { isAtMirror } from '../progress/mirror-only.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import { releaseInService } from '../outcome/in-service.ts'
-import type { DecideInput } from '../state/input.ts'
+import type { DecideInput, NextWakeup } from '../state/input.ts'
 import { isUnderWay, type Run } from '../state/memory.ts'
 import { completeRun, findProof } from '../outcome/proof.ts'
 import { hasNoRollout } from '../outcome/sources.ts'
@@ -32,7 +39,6 @@ import { outcomeOf, rolloutStatus, wasHaltedByFleet, type Outcome } from '../out
 import { finalVerdictsOf, majorityVerdictOf, mayHaveExpired } from '../outcome/verdicts.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { fleetRelease, isNewer, newestBegun, runsNewerRelease } from '../outcome/release-queue.ts'
-import type { NextWakeup } from '../state/wakeup.ts'
 import { intermittentProgress } from '../outcome/intermittent-progress.ts'
 import { networkRules } from '../../evidence/modes.ts'
 import { worksHere } from '../reporting/fault-attribution.ts'

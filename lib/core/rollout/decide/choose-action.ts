@@ -10,21 +10,31 @@ import {
   isActive,
   stageAt
 } from '../progress/context.ts'
-import { isCounted, openEarlyStage, placeInPlan, type Place } from '../stages/upgrade-turn.ts'
+import {
+  effectiveStartMs,
+  isCounted,
+  isInQuietPeriod,
+  openEarlyStage,
+  placeInPlan,
+  type Place
+} from '../stages/upgrade-turn.ts'
 import { enrol, reportOutcomes, type EvidenceUpdate } from '../reporting/own-evidence.ts'
 import { enrolOutOfTurn, withdrawOutOfTurn } from '../reporting/out-of-turn.ts'
 import { findGround } from '../../grounds/switch-rule.ts'
-import { canaryEnrolment, hasStartedHere } from '../progress/own-attempt.ts'
-import { egressQuestion } from '../progress/resource-hold.ts'
-import { oldVersionBlock } from '../progress/own-analysis.ts'
+import { canaryEnrolment, hasStartedHere, oldVersionBlock } from '../progress/own-attempt.ts'
+import { egressQuestion } from '../progress/findings.ts'
 import { evaluateTurn, groupNeed, noPlace, type Turn } from './turn.ts'
-import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
 import { isExcludedFromArms, mayRestartNow } from '../reporting/baseline-restart.ts'
 import { isShadowTurn } from '../stages/shadow-phase.ts'
-import { isEarlyShadowDue } from '../stages/early-shadow.ts'
+import {
+  actionForRelease,
+  isEarlyShadowDue,
+  type ChosenAction,
+  type DecisionState
+} from './release-action.ts'
 import { mustWithdraw } from '../reporting/withdrawal.ts'
 import { isClockOff } from '../approval/authority-checks.ts'
-import { describeQueueWait } from './queue-wait.ts'
+import { describeQueueWait } from './rollout-view.ts'
 import {
   areConditionsMet,
   evaluateConditions,
@@ -32,11 +42,10 @@ import {
   type InstallMode
 } from './conditions.ts'
 import type { RolloutAction, ConditionId } from '../state/decision.ts'
-import { actionForRelease, type DecisionState, type ChosenAction } from './release-action.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { markOf, type Run, type OwnEnrolment } from '../state/memory.ts'
 import { once } from '../../base/once.ts'
-import { isTooNew } from '../eligibility/min-age.ts'
+import { isTooNew } from '../eligibility/operator-conditions.ts'
 import { catchUpCandidates, missedReleases } from '../eligibility/intermediate-release.ts'
 import { isNewer, runsNewerRelease } from '../outcome/release-queue.ts'
 import { wasInService } from '../outcome/in-service.ts'

@@ -1,15 +1,15 @@
 /** Evaluates the conditions for installing a release, which `ota-node why` lists. */
 import { equal } from '../../base/bytes.ts'
 import { exposureWait } from '../progress/exposure.ts'
-import { firstPlaceBlock } from '../progress/first-place.ts'
-import { egressQuestion, suspendedPassBlock } from '../progress/resource-hold.ts'
-import { analysisBlock } from '../progress/own-analysis.ts'
+import { firstPlaceBlock } from '../progress/small-plan-progress.ts'
+import { egressQuestion, suspendedPassBlock } from '../progress/findings.ts'
+import { analysisBlock } from '../progress/own-attempt.ts'
 import { runAuthorityChecks } from '../approval/authority-checks.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
 import { withMissingStep } from '../eligibility/intermediate-release.ts'
 import { isOwnDelayOver, evaluateOperatorConditions } from '../eligibility/operator-conditions.ts'
 import { isNewer } from '../outcome/release-queue.ts'
-import { evidenceToHold } from '../stages/hold-reasons.ts'
+import { evidenceToHold } from '../stages/holds.ts'
 import {
   authorityCheckInput,
   stageByWeight,
@@ -20,17 +20,18 @@ import { shadowText } from '../stages/shadow-phase.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import {
   conditionOrder,
+  result,
+  type CheckOutcome,
   type Condition,
   type ConditionId,
   type ConditionResults
 } from '../state/decision.ts'
 import { type Quarantined, includesId } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
-import { result, type CheckOutcome } from '../state/check-outcome.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
 import { aboutToHaltText, type Turn, manualText } from './turn.ts'
 import { sentences } from '../../records/released-sentences.ts'
-import { describeWait, describeWaits } from '../state/wait-text.ts'
+import { describeWait, describeWaits } from '../state/wait.ts'
 
 /**
  * Why a release is to be installed: in its rollout, as a first install, to catch up after its

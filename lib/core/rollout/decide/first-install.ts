@@ -2,7 +2,7 @@
 import { equal } from '../../base/bytes.ts'
 import { expectedDuration } from '../plan/duration.ts'
 import { authorityCheckInput } from '../progress/context.ts'
-import { presenceIntervalMs, missedPresenceMax } from '../state/liveness.ts'
+import { presenceIntervalMs, missedPresenceMax } from '../state/members.ts'
 import { passesReleaseChecks } from '../approval/authority-checks.ts'
 import { wasInService } from '../outcome/in-service.ts'
 import { includesId, type DecideInput } from '../state/input.ts'

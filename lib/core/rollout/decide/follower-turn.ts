@@ -7,24 +7,26 @@
  * low rate.
  */
 import { toHex } from '../../base/bytes.ts'
+import { median } from '../../base/collections.ts'
 import { SECOND } from '../../base/units.ts'
 import { followerDelayMs } from '../../evidence/draws.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { followerSpreadOf } from '../../records/authority/follower-extension.ts'
-import { completionDateMs } from '../outcome/completion-date.ts'
-import { isHalted } from '../outcome/outcome.ts'
+import { sentences } from '../../records/released-sentences.ts'
+import { isHalted, type FleetKnowledge } from '../outcome/outcome.ts'
 import { runsNewerRelease } from '../outcome/release-queue.ts'
+import { finalVerdictsOf, isMember } from '../outcome/verdicts.ts'
 import { countSpreadMs, isUrgent } from '../plan/follower-spread.ts'
+import { findBrokenNodes } from '../progress/broken-nodes.ts'
 import {
   findSuspension,
   isManual,
   type RolloutContext,
   type RolloutPosition
 } from '../progress/context.ts'
+import { mayHaveMembers, returnSyncMs } from '../progress/presence.ts'
 import type { Place } from '../stages/upgrade-turn.ts'
-import { findBrokenNodes } from '../progress/broken-nodes.ts'
-import { mayHaveMembers, returnSyncMs } from '../progress/may-have-members.ts'
-import type { ConditionId } from '../state/decision.ts'
+import { result, type ConditionId } from '../state/decision.ts'
 import { includesId } from '../state/input.ts'
 import type { FollowerDelay, Run } from '../state/memory.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
@@ -32,8 +34,15 @@ import { evaluateConditions } from './conditions.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import type { DecisionState } from './release-action.ts'
 import { evaluateTurn } from './turn.ts'
-import { sentences } from '../../records/released-sentences.ts'
-import { result } from '../state/check-outcome.ts'
+
+/** The median date of the members' verdicts, which a few false dates cannot move. Null without any. */
+function completionDateMs(input: FleetKnowledge, facts: ReleaseFacts): number | null {
+  const dates = finalVerdictsOf(input, facts)
+    .completed.filter((voter) => isMember(input.pool, voter))
+    .map(({ signedMs }) => signedMs)
+  const dateMs = median(dates)
+  return dateMs === undefined ? null : Math.max(dateMs, facts.known.body.head.issuedMs)
+}
 
 /** The conditions that hold back all followers alike, and so release them at the same moment. */
 const sharedConditions: readonly ConditionId[] = [

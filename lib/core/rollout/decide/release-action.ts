@@ -1,26 +1,28 @@
 /** Determines the next step towards installing one release. */
 import { equal, type Bytes } from '../../base/bytes.ts'
+import { once } from '../../base/once.ts'
 import { prefetchMs } from '../../evidence/draws.ts'
-import type { RolloutContext } from '../progress/context.ts'
-import type { NextWakeup } from '../state/wakeup.ts'
 import type { Ground } from '../../grounds/grounds.ts'
-import type { Turn } from './turn.ts'
+import { isCandidateRelease, isTooNew } from '../eligibility/operator-conditions.ts'
+import { missingApproval } from '../eligibility/version-step.ts'
+import { smallWidth } from '../plan/small-steps.ts'
+import type { RolloutContext } from '../progress/context.ts'
+import { smallPlanProgress } from '../progress/small-plan-progress.ts'
+import { smallPlanWaits } from '../stages/small-plan.ts'
+import type { Condition, ConditionResults, RolloutAction } from '../state/decision.ts'
+import { unacceptedAttempts } from '../state/failures.ts'
+import { includesId, type NextWakeup } from '../state/input.ts'
+import type { Run } from '../state/memory.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
 import {
-  evaluateConditions,
-  awaitsRetry,
-  listConditions,
   areConditionsMet,
+  awaitsRetry,
+  evaluateConditions,
+  listConditions,
   type InstallMode
 } from './conditions.ts'
-import type { RolloutAction, Condition, ConditionResults } from '../state/decision.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
-import type { ReleaseFacts } from '../state/release-facts.ts'
-import type { Run } from '../state/memory.ts'
-import { includesId } from '../state/input.ts'
-import { once } from '../../base/once.ts'
-import { isTooNew } from '../eligibility/min-age.ts'
-import { missingApproval } from '../eligibility/version-step.ts'
-import { isCandidateRelease } from '../eligibility/operator-conditions.ts'
+import type { Turn } from './turn.ts'
 
 /** The decision so far and the channel's releases. */
 export interface DecisionState {
@@ -138,4 +140,30 @@ function shouldPrefetch({ input, facts, wakeup }: RolloutContext, run: Run | nul
   if (run === null) return true
   const { plan } = facts.rollout.policy
   return wakeup.reached(run.seenMs + prefetchMs(facts.id, input.self.nodeKey, plan.prefetchMs))
+}
+
+// Lets a node of a queue do its shadow run while the nodes before it are measured, so that it can
+// upgrade as soon as its turn comes.
+
+/**
+ * Only the nodes of the next step take part, and only once another node has passed its shadow run.
+ * A release that harms a machine even in the jail therefore still reaches one node first.
+ */
+export function isEarlyShadowDue(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { policy, rules } = facts.rollout
+  if (!rules.shadowsEarly || input.node.needsShadow !== true || run.phase !== 'filling')
+    return false
+  const { waiting, free, good, inFlight } = smallPlanProgress(context, run)
+  const index = waiting.findIndex(({ key }) => equal(key, input.self.nodeKey))
+  if (index < 0 || unacceptedAttempts(input, facts) > 0) return false
+  if (smallPlanWaits(context, run).length > 0) return false
+  const { presence } = input.pool
+  // A node that sends no presence records is not waited for.
+  const serving = inFlight.filter(({ hex }) =>
+    facts.hex.startsWith(presence.get(hex)?.running ?? '')
+  )
+  const expected = good.length + serving.length
+  const nextWidth = expected === 0 ? 0 : smallWidth(policy, { good: expected, measured: expected })
+  return index < Math.max(free, nextWidth)
 }

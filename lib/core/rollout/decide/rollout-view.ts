@@ -1,30 +1,35 @@
+/** Describes an open rollout, and a release that is queued behind one, for `status`. */
+import { toHex } from '../../base/bytes.ts'
+import { formatTimeSpan } from '../../base/quantities.ts'
 import { PPM } from '../../base/units.ts'
 import { toE } from '../../evidence/fixed-point.ts'
-import { evaluateGate } from '../gate/evaluate.ts'
-import type { ReleaseFacts } from '../state/release-facts.ts'
-import { findSuspension, stageAt, type RolloutContext } from '../progress/context.ts'
-import { NextWakeup } from '../state/wakeup.ts'
-import { findAwaited } from '../stages/blocked-rollout.ts'
-import { channelMembers } from '../state/channel-members.ts'
-import { isRejection } from '../state/rejections.ts'
-import { smallPlanWaits } from '../stages/small-plan.ts'
-import { smallPlanProgress } from '../progress/small-plan-progress.ts'
-import { evidenceToHold, missingEvidence } from '../stages/hold-reasons.ts'
-import { findStall } from '../stages/stall.ts'
-import type { RolloutView } from '../state/decision.ts'
-import type { DecideInput } from '../state/input.ts'
-import { isUnderWay, type Run } from '../state/memory.ts'
-import { intermittentProgress } from '../outcome/intermittent-progress.ts'
-import { awaitsSigners, waysOutOfHold } from '../stages/open-hold.ts'
-import { rulesOf } from '../../evidence/modes.ts'
-import { hasFailedShadows } from '../stages/shadow-phase.ts'
-import { exposureWait } from '../progress/exposure.ts'
-import { findingWait } from '../progress/resource-hold.ts'
-import { intermittentHold } from '../stages/intermittent-plan.ts'
-import { lostCanaries } from '../stages/lost-canaries.ts'
-import { namedNodes } from '../state/node-names.ts'
-import { waitOfKind, type Wait } from '../state/wait.ts'
+import { networkRules, planRules, rulesOf } from '../../evidence/modes.ts'
 import { hasSucceeded } from '../../evidence/reports/reporter.ts'
+import { widensOf } from '../../trust/queries/release-permission.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
+import type { AuthorityCheckInput } from '../approval/authority-checks.ts'
+import { evaluateGate } from '../gate/evaluate.ts'
+import { intermittentProgress } from '../outcome/intermittent-progress.ts'
+import { ampleTraffic, minPlanDurationMs, stepDurationsMs } from '../plan/duration.ts'
+import { findSuspension, stageAt, type RolloutContext } from '../progress/context.ts'
+import { exposureWait } from '../progress/exposure.ts'
+import { findingWait } from '../progress/findings.ts'
+import { smallPlanProgress } from '../progress/small-plan-progress.ts'
+import { lostCanaries } from '../stages/halt.ts'
+import { evidenceToHold, missingEvidence } from '../stages/holds.ts'
+import { intermittentHold } from '../stages/intermittent-plan.ts'
+import { awaitsSigners, waysOutOfHold } from '../stages/open-hold.ts'
+import { hasFailedShadows } from '../stages/shadow-phase.ts'
+import { smallPlanWaits } from '../stages/small-plan.ts'
+import { findAwaited, findStall } from '../stages/stall.ts'
+import type { RolloutView } from '../state/decision.ts'
+import { isRejection } from '../state/failures.ts'
+import { NextWakeup, type DecideInput } from '../state/input.ts'
+import { channelMembers, namedNodes } from '../state/members.ts'
+import { isUnderWay, type RolloutMemory, type Run } from '../state/memory.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
+import { describeWait, waitOfKind, type Wait } from '../state/wait.ts'
 
 /** Summarizes the live or most recent rollout for `status` and `watch`. */
 export function buildRolloutView(
@@ -155,4 +160,47 @@ export const emptyView: RolloutView = {
   waits: [],
   next: null,
   queued: []
+}
+
+type Fleet = Pick<AuthorityCheckInput, 'pool' | 'nowMs' | 'trustState'>
+
+/** Describes the rollout that a newer release is queued behind, and the minimum wait. */
+export function describeQueueWait(
+  { id, body }: KnownRelease,
+  { runs }: RolloutMemory,
+  fleet: Fleet,
+  awaited: Wait | null = null
+): string {
+  const name = body.label || toShortZ32(id)
+  const run = runs[toHex(id)]
+  if (run === undefined) return `queued behind ${name}`
+  // A widen skips some of the plan's waits, so their sum is no minimum.
+  const isWidened = widensOf(fleet.trustState, id).length > 0
+  const leftMs = isWidened ? 0 : minRemainingMs(body.policy, run, fleet)
+  const wait = leftMs > 0 ? ` for at least ${formatTimeSpan(leftMs)}` : ''
+  return `queued behind ${name}${wait}${awaited === null ? '' : `; ${describeWait(awaited)}`}`
+}
+
+/** The minimum remaining time of a rollout: its bake times, excluding the time to fill stages. */
+function minRemainingMs(policy: KnownRelease['body']['policy'], run: Run, fleet: Fleet): number {
+  const { nowMs } = fleet
+  const { startAtMs, endAtMs } = policy.time
+  const totalMs = Math.max(0, startAtMs - nowMs) + stagesLeftMs(policy, run, fleet)
+  return endAtMs > 0 ? Math.min(totalMs, Math.max(0, endAtMs - nowMs)) : totalMs
+}
+
+function stagesLeftMs(
+  policy: KnownRelease['body']['policy'],
+  run: Run,
+  { pool, nowMs }: Fleet
+): number {
+  const network = networkRules(pool)
+  if (!planRules(policy).hasStages)
+    return Math.max(0, run.startMs + minPlanDurationMs(policy, network) - nowMs)
+  const sinceMs = run.staged.bakeMs ?? nowMs
+  const bakes = stepDurationsMs(policy, { traffic: ampleTraffic, network }).slice(
+    Math.max(0, run.stage - 1)
+  )
+  const [first = 0, ...later] = bakes
+  return later.reduce((sum, bakeMs) => sum + bakeMs, Math.max(0, sinceMs + first - nowMs))
 }

@@ -19,18 +19,20 @@ import {
   type RolloutPosition
 } from '../progress/context.ts'
 import { exposureOf } from '../progress/exposure.ts'
-import { suspectedHarm, undoesOutage } from '../progress/failing-member.ts'
+import { egressQuestion, suspectedHarm, undoesOutage } from '../progress/findings.ts'
 import { hasClaimedPlace, hasTried, keepsTurn } from '../progress/own-attempt.ts'
-import { egressQuestion } from '../progress/resource-hold.ts'
-import { evidenceToHold } from '../stages/hold-reasons.ts'
-import { mayUpgradeUnderHold } from '../stages/hold-turn.ts'
-import { awaitsDoubt, leavesToOtherCanary } from '../stages/replaced-canary.ts'
-import { isCounted, openEarlyStage, type Place } from '../stages/upgrade-turn.ts'
-import { includesId, type DecideInput } from '../state/input.ts'
+import { evidenceToHold, mayUpgradeUnderHold } from '../stages/holds.ts'
+import {
+  awaitsDoubt,
+  isCounted,
+  leavesToOtherCanary,
+  openEarlyStage,
+  type Place
+} from '../stages/upgrade-turn.ts'
+import { includesId, NextWakeup, type DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import { channelReleases } from '../state/release-facts.ts'
-import { NextWakeup } from '../state/wakeup.ts'
-import { describeWait } from '../state/wait-text.ts'
+import { describeWait } from '../state/wait.ts'
 
 /** The switch rule's answer for one release, with the explanations for `why`. */
 export type Turn = Ruling & Pick<Place, 'text' | 'delay'>

@@ -8,13 +8,11 @@ import { rolloutStatus, wasHaltedByFleet } from '../outcome/outcome.ts'
 import { isNewer } from '../outcome/release-queue.ts'
 import type { RolloutContext } from '../progress/context.ts'
 import type { ConditionResults } from '../state/decision.ts'
-import type { DecideInput } from '../state/input.ts'
+import { NextWakeup, type DecideInput } from '../state/input.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
-import { NextWakeup } from '../state/wakeup.ts'
 import { eligibilityConditions } from './eligibility.ts'
 import { isCandidateRelease, isMeantForNode } from './operator-conditions.ts'
-import { missingApproval } from './version-step.ts'
-import { canMigrateSchema, checkUpgradePath, isInRange } from './upgrade-path.ts'
+import { canMigrateSchema, checkUpgradePath, isInRange, missingApproval } from './version-step.ts'
 
 /** A release that is superseded after it has completed stays in service until its successor has. */
 export function hasCompleted(input: DecideInput, facts: ReleaseFacts): boolean {

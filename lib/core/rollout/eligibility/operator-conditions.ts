@@ -1,21 +1,56 @@
 /** The conditions that an operator controls: level, hold, pin, minimum age, windows and consent. */
 import { equal, type Bytes } from '../../base/bytes.ts'
+import { formatTimeSpan } from '../../base/quantities.ts'
 import { MINUTE } from '../../base/units.ts'
 import { jitterMs } from '../../evidence/draws.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
+import { findLiveRelease } from '../outcome/release-queue.ts'
 import { parseSelector } from '../plan/selector.ts'
 import { nodeLabels, rolloutPosition, type RolloutContext } from '../progress/context.ts'
-import { NextWakeup } from '../state/wakeup.ts'
-import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
-import { findLiveRelease } from '../outcome/release-queue.ts'
-import type { Condition, ConditionResults } from '../state/decision.ts'
-import { type DecideInput, type OperatorPolicy, includesId } from '../state/input.ts'
-import type { Run } from '../state/memory.ts'
+import {
+  result,
+  type CheckOutcome,
+  type Condition,
+  type ConditionResults
+} from '../state/decision.ts'
+import { includesId, NextWakeup, type DecideInput, type OperatorPolicy } from '../state/input.ts'
 import { windowsAt, type WindowState } from '../state/maintenance-windows.ts'
-import { ageCondition } from './min-age.ts'
-import { missedBarrier } from './upgrade-path.ts'
-import { describeApprovalNeed, missingApproval } from './version-step.ts'
-import { result, type CheckOutcome } from '../state/check-outcome.ts'
+import type { Run } from '../state/memory.ts'
+import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
+import { describeApprovalNeed, missedBarrier, missingApproval } from './version-step.ts'
+
+// `policy.minAge`: the time that an operator has to object to a release. It counts from when this
+// node first saw the release, so nothing that the signers write shortens it.
+
+/**
+ * A new server has no app to protect. One whose release is suspended has no `running` release
+ * either, but it has state, and signers must not gain by suspending a release.
+ */
+export function minAgeMs({ self, node }: DecideInput): number {
+  const isEmpty = node.running === null && (node.schema ?? null) === null
+  return isEmpty ? 0 : (self.operatorPolicy?.minAgeMs ?? 0)
+}
+
+/** When the release is old enough for this node, or null if it need not wait. */
+export function oldEnoughMs(input: DecideInput, { id, hex }: ReleaseFacts): number | null {
+  const ageMs = minAgeMs(input)
+  if (ageMs === 0 || includesId(id, input.self.appliedNow)) return null
+  return (input.memory.firstSeen?.[hex] ?? input.nowMs) + ageMs
+}
+
+export function isTooNew({ input, facts, wakeup }: RolloutContext): boolean {
+  const atMs = oldEnoughMs(input, facts)
+  return atMs !== null && !wakeup.reached(atMs)
+}
+
+function ageCondition(context: RolloutContext): CheckOutcome {
+  const { input, facts } = context
+  const atMs = oldEnoughMs(input, facts)
+  if (atMs === null) return result(true, 'no minimum age')
+  return isTooNew(context)
+    ? result(false, `policy.minAge ends in ${formatTimeSpan(atMs - input.nowMs)}`)
+    : result(true, 'older than policy.minAge')
+}
 
 export const defaultOperatorPolicy: OperatorPolicy = {
   windows: [],

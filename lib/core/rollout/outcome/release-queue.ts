@@ -3,10 +3,9 @@ import { equal, type Bytes } from '../../base/bytes.ts'
 import { compareOrder, compareToInstalled } from '../../trust/state/release-order.ts'
 import { findHeldRelease } from '../../trust/state/derive-state.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
-import type { MembersInput } from '../state/channel-members.ts'
+import { followersOf, type MembersInput } from '../state/members.ts'
 import type { DecideInput } from '../state/input.ts'
 import { rolloutStatus } from './outcome.ts'
-import { followersOf } from '../state/liveness.ts'
 import { networkRules } from '../../evidence/modes.ts'
 
 /**

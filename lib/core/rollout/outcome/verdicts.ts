@@ -17,7 +17,7 @@ import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import { expectedDuration } from '../plan/duration.ts'
-import type { MembersInput } from '../state/channel-members.ts'
+import type { MembersInput } from '../state/members.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 
 type Outcome = keyof FinalVerdicts

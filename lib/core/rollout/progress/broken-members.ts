@@ -1,10 +1,9 @@
 /** Tells which members of a rollout are broken, and whether they go first. */
 import { equal } from '../../base/bytes.ts'
 import { censusMax, type CensusMember } from '../../evidence/census/census-set.ts'
-import { channelMembers } from '../state/channel-members.ts'
-import { isOffline } from '../state/liveness.ts'
+import { channelMembers, isOffline } from '../state/members.ts'
 import type { Run } from '../state/memory.ts'
-import { excludesOlderNodes, ordersBrokenNodes } from '../state/broken-reporters.ts'
+import { excludesOlderNodes, ordersBrokenNodes } from '../state/failures.ts'
 import type { RunningNode } from './broken-nodes.ts'
 import { tallyOf, type RolloutContext } from './context.ts'
 

@@ -17,25 +17,25 @@ import {
   hasBrokenCanaries,
   marksSupersededNodes,
   wasBroken
-} from '../state/broken-reporters.ts'
+} from '../state/failures.ts'
 import { findBrokenNodes, runsNamedRelease } from './broken-nodes.ts'
 import { countAssignedNodes } from './stage-size.ts'
-import { checkEndorsement, endorsementExpiryMs } from '../approval/endorsement.ts'
-import { checkVotes, nextVoteChangeMs } from '../approval/vote-result.ts'
 import {
   checkAttestations,
   checkBrake,
+  checkEndorsement,
   checkTrustState,
+  endorsementExpiryMs,
   type AuthorityCheckInput
 } from '../approval/authority-checks.ts'
+import { checkVotes, nextVoteChangeMs } from '../approval/votes.ts'
 import { firstMatchingSelector, type Labels } from '../plan/selector.ts'
 import { exposedPpm, channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
-import type { DecideInput } from '../state/input.ts'
+import type { DecideInput, NextWakeup } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
-import type { NextWakeup } from '../state/wakeup.ts'
 import { defaultPolicy } from '../plan/defaults.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
-import { aloneness, hasMajority } from '../state/liveness.ts'
+import { aloneness, hasMajority } from '../state/members.ts'
 import { isAtMirror, mirrorDelayMs } from './mirror-only.ts'
 import { type Checkpoint, checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'

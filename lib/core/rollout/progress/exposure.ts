@@ -2,14 +2,13 @@
 import { equal, toHex } from '../../base/bytes.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
-import { reportedMs } from '../state/accepted-failures.ts'
-import { wasBroken } from '../state/broken-reporters.ts'
+import { reportedMs, wasBroken } from '../state/failures.ts'
 import type { Run } from '../state/memory.ts'
 import { findBrokenNodes } from './broken-nodes.ts'
 import { isActive, tallyOf, type RolloutContext } from './context.ts'
 import { exposedMembers, runsRelease, togetherMs } from './exposed-members.ts'
 import { smallPlanProgress } from './small-plan-progress.ts'
-import { namedNodes } from '../state/node-names.ts'
+import { namedNodes } from '../state/members.ts'
 import type { Wait } from '../state/wait.ts'
 import {
   firstUnpassedStage,

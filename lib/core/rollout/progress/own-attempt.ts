@@ -1,12 +1,17 @@
-/** What this node has done in a rollout so far. An enrolment alone gives it no right to upgrade. */
+/** What this node has done in a rollout so far, and how its canary analysis affects its reports and its turn. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { spacingMs } from '../../blame/attempts.ts'
-import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { rulesOf } from '../../evidence/modes.ts'
+import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
+import { withdrawal } from '../../evidence/reports/result.ts'
+import { sentences } from '../../records/released-sentences.ts'
+import type { AnalysisState } from '../analysis/types.ts'
+import { analysisSettings } from '../plan/analysis-settings.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
+import { result, type CheckOutcome } from '../state/decision.ts'
 import { includesId } from '../state/input.ts'
 import type { OwnEnrolment, Run } from '../state/memory.ts'
-import { checkpointMs, isInformed, type RolloutContext } from './context.ts'
-import { withdrawal } from '../../evidence/reports/result.ts'
+import { checkpointMs, isInformed, tallyOf, type RolloutContext } from './context.ts'
 
 export function canaryEnrolment(run: Run): OwnEnrolment | undefined {
   return run.enrolments.find(({ arm }) => arm === 'canary')
@@ -53,7 +58,7 @@ export function retryDelayMs(context: RolloutContext): number {
 }
 
 /** Whether the release has failed here too recently for another attempt. */
-export function isTooSoonToRetry(context: RolloutContext): boolean {
+function isTooSoonToRetry(context: RolloutContext): boolean {
   const { release, atMs = null } = context.input.node.lastFailure ?? {}
   if (release === undefined || atMs === null || !equal(release, context.facts.id)) return false
   return !context.wakeup.reached(atMs + retryDelayMs(context))
@@ -67,4 +72,106 @@ export function hasClaimedPlace(context: RolloutContext, { enrolments }: Run): b
   const hasWaited =
     input.self.shortLived === true || wakeup.reached(enrolMs + facts.rollout.policy.gate.settleMs)
   return hasWaited && isInformed(context, enrolMs)
+}
+
+/** What a node that runs the release may report about it. */
+export function analysisOutcome(
+  context: RolloutContext
+): 'measured' | 'unmeasured' | 'pending' | 'fail' {
+  const state = ownState(context)
+  if (state !== null && isInDoubt(context)) return 'pending'
+  if (state === 'passed') return 'measured'
+  if (state === 'failed') return 'fail'
+  // A result that nobody waits for can still halt the rollout. Every plan waits for `verify`.
+  const isAwaited =
+    !context.facts.rollout.rules.isImmediate ||
+    context.input.node.analysis?.isRunningVerifyCommand === true
+  const isSkipped = state === 'measuring' && !isAwaited
+  const hasNoData = state === null || state === 'not-measured' || isSkipped
+  return hasNoData && !requiresData(context) ? 'unmeasured' : 'pending'
+}
+
+/** Even a hotfix waits for workers or requests that may be failing, but only on its first node. */
+function isInDoubt({ input, facts }: RolloutContext): boolean {
+  const { analysis } = input.node
+  if (analysis?.isCheckingWorkers !== true && analysis?.isFailing !== true) return false
+  const { isImmediate, isHotfix } = facts.rollout.rules
+  return !isImmediate || (isHotfix && analysis.isFirstNode === true)
+}
+
+/** Whether the analysis of the release is under way here, in any attempt. */
+export function isAnalysing(context: RolloutContext): boolean {
+  const state = ownState(context)
+  if (state === null) return false
+  return isInDoubt(context) || !['passed', 'not-measured', 'failed', 'inconclusive'].includes(state)
+}
+
+export function isAbstaining(context: RolloutContext): boolean {
+  return ownState(context) !== null && context.input.node.analysis?.abstains === true
+}
+
+export function hasResourceHold(context: RolloutContext): boolean {
+  return ownState(context) !== null && (context.input.node.analysis?.hold ?? null) !== null
+}
+
+/** Why a test of the old version keeps this node from another attempt, or null. */
+export function oldVersionBlock(context: RolloutContext): CheckOutcome | null {
+  const { input, facts } = context
+  const { unexplained } = input.node
+  if (unexplained?.isTestingOldVersion === true && equal(unexplained.release, facts.id))
+    return result(
+      false,
+      'it did not work here, which an outage can cause too; the old version is being observed'
+    )
+  const state = ownState(context)
+  if (state !== null && input.node.analysis?.awaitsOtherAttempt === true) {
+    const text = `${sentences.rolledBack} a regression: another member makes the second attempt`
+    return result(false, text, 'rolled-back')
+  }
+  if (state !== 'regressed' && state !== 'verifying' && state !== 'outage') return null
+  const text = `${sentences.rolledBack} a regression: it is retried when the old version has recovered`
+  return result(false, text, 'rolled-back')
+}
+
+/** Why the analysis, or a test of the old version, keeps this node from upgrading, or null. */
+export function analysisBlock(context: RolloutContext): CheckOutcome | null {
+  const { input, facts } = context
+  const { running, hasBaseline } = input.node
+  if (running === null || equal(running, facts.id)) return null
+  const block = oldVersionBlock(context)
+  if (block !== null) return block
+  if (isTooSoonToRetry(context))
+    return result(false, 'waiting to retry, so that one outage cannot fail both attempts')
+  if (!requiresData(context) || hasBaseline?.(facts.rollout.policy) === true) return null
+  const isCompleted = input.memory.runs[facts.hex]?.phase === 'completed'
+  const isForced = includesId(facts.id, input.self.appliedNow)
+  if (isCompleted || isForced) return null
+  return result(false, 'the plan requires measurements, and the running version has too few')
+}
+
+/**
+ * Whether a stage that has been held for too long should still wait for nodes whose analysis may be
+ * pending: until their first report is overdue, or indefinitely if the plan requires data.
+ */
+export function awaitsAnalyses(context: RolloutContext, stage: number): boolean {
+  const { facts, wakeup } = context
+  const { policy } = facts.rollout
+  if (!rulesOf(context).trustsReports) return false
+  const dueMs = analysisSettings(policy).extendedMs + policy.time.reportMs
+  return tallyOf(context)
+    .canaries.filter(
+      (reporter) => reporter.stage === stage && reporter.result.age === reportSeq.enrolment
+    )
+    .some(({ receivedMs }) => requiresData(context) || !wakeup.reached(receivedMs + dueMs))
+}
+
+export function requiresData({ facts }: RolloutContext): boolean {
+  return (
+    !facts.rollout.rules.isImmediate && analysisSettings(facts.rollout.policy).policy === 'require'
+  )
+}
+
+function ownState({ input, facts }: RolloutContext): AnalysisState | null {
+  const { analysis = null } = input.node
+  return analysis !== null && equal(analysis.release, facts.id) ? analysis.state : null
 }

@@ -1,7 +1,7 @@
 /** Tells when the results of other nodes make further waiting unnecessary. */
 import type { Precedent } from '../analysis/analysis.ts'
 import { hasAbstained, hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
-import { wasBroken } from '../state/broken-reporters.ts'
+import { wasBroken } from '../state/failures.ts'
 import { firstStageMs } from '../state/first-stage.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'

@@ -1,7 +1,7 @@
 /** Compares the nodes of a rollout by the `responsibility` that their apps report. */
 import { toHex } from '../../base/bytes.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
-import { channelMembers } from '../state/channel-members.ts'
+import { channelMembers } from '../state/members.ts'
 import type { DecideInput } from '../state/input.ts'
 
 /** The responsibility from which a node is in each tier. */

@@ -1,37 +1,36 @@
 /** Sorts the members of a small plan by what they have reported. */
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { cached } from '../../base/once.ts'
+import { MINUTE } from '../../base/units.ts'
 import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
+import { drawPosition } from '../../evidence/draws.ts'
+import { networkRules } from '../../evidence/modes.ts'
+import type { PoolView } from '../../evidence/pool-view.ts'
+import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import {
   hasAbstained,
   hasSucceeded,
   isWithdrawn,
   type Reporter
 } from '../../evidence/reports/reporter.ts'
-import { toHex, type Bytes } from '../../base/bytes.ts'
-import { drawPosition } from '../../evidence/draws.ts'
-import type { PoolView } from '../../evidence/pool-view.ts'
 import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
+import { placesLeft } from '../../grounds/tally.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
-import { doBrokenMembersGoFirst, runningNode } from './broken-members.ts'
-import { findBrokenNodes, runsNamedRelease } from './broken-nodes.ts'
-import { wasBroken } from '../state/broken-reporters.ts'
-import { exposedMembers } from './exposed-members.ts'
-import { requiresData } from './own-analysis.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
-import type { Run } from '../state/memory.ts'
 import { immediateWidth } from '../plan/immediate-plan.ts'
 import { smallWidth } from '../plan/small-steps.ts'
-import { channelReleases } from '../state/release-facts.ts'
-import { channelMembers } from '../state/channel-members.ts'
-import { reportDueMs, type RolloutContext } from './context.ts'
-import { isCensusOver, isOffline, isGone, livenessOf } from '../state/liveness.ts'
-import { cached } from '../../base/once.ts'
-import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { networkRules } from '../../evidence/modes.ts'
-import { MINUTE } from '../../base/units.ts'
-import { responsibilitiesOf } from './responsibility.ts'
-import { isWaived } from '../state/accepted-failures.ts'
+import { isWaived, wasBroken } from '../state/failures.ts'
 import { firstStageEndMs } from '../state/first-stage.ts'
-import { placesLeft } from '../../grounds/tally.ts'
+import { includesId } from '../state/input.ts'
+import { channelMembers, isCensusOver, isGone, isOffline, livenessOf } from '../state/members.ts'
+import type { Run } from '../state/memory.ts'
+import { channelReleases } from '../state/release-facts.ts'
+import { doBrokenMembersGoFirst, runningNode } from './broken-members.ts'
+import { findBrokenNodes, runsNamedRelease } from './broken-nodes.ts'
+import { reportDueMs, type RolloutContext } from './context.ts'
+import { exposedMembers } from './exposed-members.ts'
+import { hasTried, requiresData } from './own-attempt.ts'
+import { responsibilitiesOf } from './responsibility.ts'
 
 /**
  * A node may miss its turn only because its group made it wait. It stays ahead of the nodes with the
@@ -336,3 +335,18 @@ function orderGroup(pool: PoolView, rollout: Rollout, key: Bytes): number {
 }
 
 const cache = new WeakMap<readonly CensusMember[], Map<string, readonly CensusMember[]>>()
+
+/** Why the node does not go first, or null. It keeps its place if no other node can take it. */
+export function firstPlaceBlock(context: RolloutContext): string | null {
+  const { node, self, memory } = context.input
+  const { id, hex, rollout } = context.facts
+  const run = memory.runs[hex]
+  if (node.outOfStepFor === undefined || !equal(node.outOfStepFor, id)) return null
+  if (rollout.rules.hasStages || rollout.rules.isImmediate) return null
+  if (run?.phase !== 'filling' || hasTried(context, run)) return null
+  if (includesId(id, self.appliedNow) || node.blocksGroup === true) return null
+  const { good, inFlight, required } = smallPlanProgress(context, run)
+  const isOther = ({ key }: { readonly key: Bytes }): boolean => !equal(key, self.nodeKey)
+  if (good.length > 0 || ![...inFlight, ...required].some(isOther)) return null
+  return 'its progress is out of step with the other members, so one of them goes first'
+}

@@ -4,7 +4,7 @@ import { armOf, populationOf } from '../../evidence/stage-plan.ts'
 import { drawPosition } from '../../evidence/draws.ts'
 import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
 import { censusMax, type CensusMember } from '../../evidence/census/census-set.ts'
-import { channelMembers, type MembersInput } from '../state/channel-members.ts'
+import { channelMembers, type MembersInput } from '../state/members.ts'
 import { cached } from '../../base/once.ts'
 
 /**

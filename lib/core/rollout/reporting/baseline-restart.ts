@@ -5,12 +5,11 @@
 import { firstOperatorBlock } from '../eligibility/operator-conditions.ts'
 import { channelReleases } from '../state/release-facts.ts'
 import { findLiveRelease } from '../outcome/release-queue.ts'
-import type { DecideInput } from '../state/input.ts'
+import { NextWakeup, type DecideInput } from '../state/input.ts'
 import type { OwnEnrolment, Run } from '../state/memory.ts'
 import { findSuspension, isSuspended, type RolloutContext } from '../progress/context.ts'
-import { NextWakeup } from '../state/wakeup.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
-import { describeWait } from '../state/wait-text.ts'
+import { describeWait } from '../state/wait.ts'
 
 export function restartsBaseline({ facts }: Pick<RolloutContext, 'facts'>): boolean {
   return facts.rollout.policy.mode.control === 'sham-restart'

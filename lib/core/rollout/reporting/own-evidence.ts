@@ -10,7 +10,7 @@ import {
   hasResourceHold,
   isAbstaining,
   isAnalysing
-} from '../progress/own-analysis.ts'
+} from '../progress/own-attempt.ts'
 import { metricsOf } from '../plan/gate-extensions.ts'
 import { isRollbackRelease } from '../plan/rollback-release.ts'
 import { restartsBaseline } from './baseline-restart.ts'
@@ -25,7 +25,7 @@ import type { OwnUpgrade } from '../state/input.ts'
 import { isUnderWay, type OwnEnrolment, type Run, type AnalysisMark } from '../state/memory.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import { idleObservationMs, precedentOf } from '../progress/pace.ts'
-import { egressQuestion, isResourceHoldOverridden } from '../progress/resource-hold.ts'
+import { egressQuestion, isResourceHoldOverridden } from '../progress/findings.ts'
 import {
   allowsRetry,
   hasLastingHostFault,

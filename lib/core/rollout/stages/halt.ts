@@ -5,6 +5,7 @@
  */
 import { rulesOf } from '../../evidence/modes.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import { failedAttempts, isBeyondChance } from '../../grounds/tally.ts'
 import { evaluateGate, exceedsEarlierRate, thresholds } from '../gate/evaluate.ts'
 import { intermittentProgress } from '../outcome/intermittent-progress.ts'
@@ -21,12 +22,37 @@ import {
   type RolloutContext
 } from '../progress/context.ts'
 import { countOnlineNodes } from '../progress/presence.ts'
-import { unacceptedAttempts } from '../state/accepted-failures.ts'
+import { unacceptedAttempts } from '../state/failures.ts'
+import { NextWakeup } from '../state/input.ts'
+import { livenessOf } from '../state/members.ts'
 import { withSmall, withStaged, type Run } from '../state/memory.ts'
-import { NextWakeup } from '../state/wakeup.ts'
-import { hasRepeatedSilence } from './lost-canaries.ts'
 import { hasFailedShadows } from './shadow-phase.ts'
 import { hasSoloCanaryFailed } from './solo-canary.ts'
+
+/**
+ * The upgraded nodes that vanished. The list is empty if there is no cause for concern: only one
+ * node vanished, or as many other nodes vanished too, as in a partition, or more nodes run the
+ * release well.
+ */
+export function lostCanaries(context: RolloutContext, run: Run): readonly Reporter[] {
+  const { pool } = context.input
+  const { rollout } = context.facts
+  if (pool.presence.size === 0) return []
+  const hasVanished = (node: Pick<Reporter, 'hex' | 'key'>): boolean =>
+    livenessOf(context, run, node) === 'vanished'
+  const { canaries } = tallyOf(context)
+  const lost = canaries.filter(hasVanished)
+  if (lost.length < 2) return []
+  const followers = [...pool.presence.values()].filter(({ subject }) => subject === rollout.subject)
+  const bystanders = followers.filter(hasVanished).length - lost.length
+  const good = canaries.filter((node) => hasSucceeded(node) && !lost.includes(node)).length
+  return lost.length - bystanders > Math.max(1, good) ? lost : []
+}
+
+/** Whether canary after canary has vanished, and the release has worked nowhere. */
+function hasRepeatedSilence(context: RolloutContext, run: Run): boolean {
+  return lostCanaries(context, run).length > 0 && tallyOf(context).succeeded.length === 0
+}
 
 /** Whether the results call for a halt. In an open network, they only hold the rollout. */
 export function hasHaltEvidence(context: RolloutContext, run: Run): boolean {

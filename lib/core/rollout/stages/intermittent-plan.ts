@@ -22,12 +22,11 @@ import {
   type IntermittentProgress
 } from '../outcome/intermittent-progress.ts'
 import { completeRun } from '../outcome/proof.ts'
-import { wasBroken } from '../state/broken-reporters.ts'
+import { reportedMs, wasBroken } from '../state/failures.ts'
 import { applySuspension } from './suspension.ts'
 import type { Wait } from '../state/wait.ts'
 import { canaryEnrolment, hasClaimedPlace } from '../progress/own-attempt.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
-import { reportedMs } from '../state/accepted-failures.ts'
 import {
   abandonedMs,
   holdsOffer,

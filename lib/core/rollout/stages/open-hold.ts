@@ -5,7 +5,7 @@ import { rulesOf } from '../../evidence/modes.ts'
 import { fromHex } from '../../base/bytes.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import type { SmallPlanProgress } from '../progress/small-plan-progress.ts'
-import { acceptanceMs, failedCanaries, unacceptedFailures } from '../state/accepted-failures.ts'
+import { acceptanceMs, failedCanaries, unacceptedFailures } from '../state/failures.ts'
 import type { WaysOut } from '../state/wait.ts'
 
 /**

@@ -3,20 +3,19 @@
  * the first stage opens. A fix has one such solo canary among the broken nodes, and another among the
  * healthy ones.
  */
-import { channelMembers } from '../state/channel-members.ts'
-import { mayHaveMembers } from '../progress/may-have-members.ts'
+import { channelMembers, isGone, livenessOf } from '../state/members.ts'
+import { mayHaveMembers } from '../progress/presence.ts'
 import { equal } from '../../base/bytes.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { hasAbstained, hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
-import { reportedMs } from '../state/accepted-failures.ts'
+import { hasBrokenCanaries, reportedMs, wasBroken } from '../state/failures.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
 import { pendingMembers, runningNode } from '../progress/broken-members.ts'
 import { hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
 import { exposedMembers } from '../progress/exposed-members.ts'
 import { findBrokenNodes } from '../progress/broken-nodes.ts'
-import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
 import {
   checkpointMs,
   stageAt,
@@ -25,7 +24,6 @@ import {
   type RolloutPosition
 } from '../progress/context.ts'
 import { assignedNodes } from '../progress/stage-size.ts'
-import { isGone, livenessOf } from '../state/liveness.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { hasOpenHoldEnded } from './open-hold.ts'
 import { networkRules, rulesOf } from '../../evidence/modes.ts'

@@ -7,7 +7,7 @@ import { PPM } from '../../base/units.ts'
 import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { completeRun } from '../outcome/proof.ts'
-import { awaitsAnalyses } from '../progress/own-analysis.ts'
+import { awaitsAnalyses } from '../progress/own-attempt.ts'
 import { holdLg, thresholds } from '../gate/evaluate.ts'
 import { stallBakes } from '../plan/defaults.ts'
 import { canaryQuota } from '../plan/presets.ts'
@@ -24,9 +24,9 @@ import {
 } from '../progress/presence.ts'
 import { membersAtLimit } from '../progress/exposure.ts'
 import { isFirstStage, mayEndBakeEarly } from '../progress/pace.ts'
-import { resourceHolders } from '../progress/resource-hold.ts'
-import { hasBrokenCanaries } from '../state/broken-reporters.ts'
-import { waitForBrokenCanary, withHealthyCanary } from './broken-first.ts'
+import { resourceHolders } from '../progress/findings.ts'
+import { hasBrokenCanaries } from '../state/failures.ts'
+import { hasImmediateSucceeded, waitForBrokenCanary, withHealthyCanary } from './staged-order.ts'
 import { downloadWaitMs, endSoloIfPassed, soloStall } from './solo-canary.ts'
 import { countAssignedNodes, promptShare } from '../progress/stage-size.ts'
 import {
@@ -35,7 +35,7 @@ import {
   isOpenHoldOver,
   missingEvidence,
   reliesOnLaterStages
-} from './hold-reasons.ts'
+} from './holds.ts'
 import { leaveShadow } from './shadow-phase.ts'
 import {
   armsAt,
@@ -45,8 +45,7 @@ import {
   type RolloutContext,
   type Steps
 } from '../progress/context.ts'
-import { hasMajority } from '../state/liveness.ts'
-import { hasImmediateSucceeded } from './immediate.ts'
+import { hasMajority } from '../state/members.ts'
 import { isHeldForSigners, awaitsSigners } from './open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { hasHaltEvidence } from './halt.ts'

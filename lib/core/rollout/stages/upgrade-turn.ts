@@ -1,41 +1,186 @@
 /** Determines when the plan's order reaches this node. The switch rule decides what follows. */
-import { toHex } from '../../base/bytes.ts'
-import { PPM } from '../../base/units.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { formatTimeSpan } from '../../base/quantities.ts'
+import { MINUTE, PPM } from '../../base/units.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { populationOf } from '../../evidence/stage-plan.ts'
 import type { Install } from '../../grounds/switch-rule.ts'
-import { earlyStageOf } from './broken-first.ts'
-import { awaitsOtherCanary } from './replaced-canary.ts'
-import { isSoloTurn } from './solo-canary.ts'
+import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
 import {
+  armsAt,
+  isActive,
+  isInformed,
+  stageAt,
   stageByWeight,
   tallyOf,
+  tinyNodes,
+  turnMs,
   type RolloutContext,
-  type RolloutPosition,
-  isActive,
-  turnMs
+  type RolloutPosition
 } from '../progress/context.ts'
-import {
-  describeQuietPeriod,
-  isReportNeeded,
-  isInQuietPeriod,
-  effectiveStartMs
-} from './returning-node.ts'
-import { armText } from '../reporting/baseline-restart.ts'
-import { findAwaited } from './blocked-rollout.ts'
+import { resourceHolders } from '../progress/findings.ts'
 import { isAtMirror, mirrorWait } from '../progress/mirror-only.ts'
-import { haveTurnsPassed } from '../progress/presence.ts'
-import { isSmallPlanTurn, smallPlanWaits } from './small-plan.ts'
+import {
+  canaryEnrolment,
+  hasTried,
+  hasWithdrawn,
+  keepsTurn,
+  retryDelayMs
+} from '../progress/own-attempt.ts'
+import { awaitsTester, haveTurnsPassed, mayHaveMembers } from '../progress/presence.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
-import { channelMembers } from '../state/channel-members.ts'
-import { isOffline } from '../state/liveness.ts'
+import { quietMs, reportsFromMs } from '../reporting/absence.ts'
+import { armText } from '../reporting/baseline-restart.ts'
+import { isReporter } from '../reporting/own-evidence.ts'
+import { result, type CheckOutcome } from '../state/decision.ts'
+import { includesId } from '../state/input.ts'
+import { channelMembers, isOffline } from '../state/members.ts'
 import type { Run } from '../state/memory.ts'
-import { hasTried, hasWithdrawn, keepsTurn, retryDelayMs } from '../progress/own-attempt.ts'
-import { isImmediateTurn } from './immediate.ts'
+import { describeWait, describeWaits } from '../state/wait.ts'
 import { intermittentPlace } from './intermittent-plan.ts'
-import { populationOf } from '../../evidence/stage-plan.ts'
-import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
-import { awaitsTester, mayHaveMembers } from '../progress/may-have-members.ts'
-import { result, type CheckOutcome } from '../state/check-outcome.ts'
-import { describeWait, describeWaits } from '../state/wait-text.ts'
+import { isOpenWaitOver, isSmallPlanTurn, smallPlanWaits } from './small-plan.ts'
+import { isSoloTurn } from './solo-canary.ts'
+import { earlyStageOf, isImmediateTurn } from './staged-order.ts'
+import { findAwaited } from './stall.ts'
+
+/** A canary that reaches no peer for this long after its boot goes on alone. */
+const rejoinMs = MINUTE
+
+/** Whether a canary must wait before its next attempt. It takes turns with one that has replaced it. */
+function awaitsOtherCanary(context: RolloutContext, run: Run): boolean {
+  return hasOtherCanary(context, run) || mayHaveBeenReplaced(context)
+}
+
+function mayHaveBeenReplaced(context: RolloutContext): boolean {
+  const { input, facts, wakeup } = context
+  const { bootedMs } = input.node
+  if (bootedMs === undefined || facts.rollout.rules.isImmediate) return false
+  return !wakeup.reached(bootedMs + rejoinMs) && !isInformed(context, bootedMs)
+}
+
+/**
+ * Whether another canary runs the release, which no node has passed. A canary that is back on the old
+ * version after a boot also waits for one that has yet to start the release. So does one
+ * whose report is overdue before it has begun, because the others have passed over it.
+ */
+function hasOtherCanary(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  if (facts.rollout.rules.isImmediate) return false
+  const ownKey = toHex(input.self.nodeKey)
+  // Its operator has chosen the release, whatever other nodes run. An excluded node has only lost its turn.
+  if (canaryEnrolment(run)?.isOutOfTurn === true && !facts.rollout.excluded.has(ownKey))
+    return false
+  const { good, inFlight, retrying, silent } = smallPlanProgress(context, run)
+  const { running, bootedMs = -Infinity } = input.node
+  const runsIt = ({ hex }: Reporter): boolean =>
+    hex !== ownKey && facts.hex.startsWith(input.pool.presence.get(hex)?.running ?? '-')
+  const isUntried = !hasTried(context, run)
+  // Both began on the strength of that pass, and the old version may no longer work.
+  if (!isUntried && inFlight.some(({ result }) => result.kind === 'doubt' && result.hadPassed))
+    return false
+  const wasAway =
+    (running === null || !equal(running, facts.id)) &&
+    run.enrolments.some(({ arm, enrolMs }) => arm === 'canary' && enrolMs < bootedMs) &&
+    !isRetryAwaited(context, run, bootedMs)
+  const isPassedOver = isUntried && silent.some(({ hex }) => hex === ownKey)
+  const isAhead = (other: Reporter): boolean =>
+    runsIt(other) || ((wasAway || isPassedOver) && other.hex !== ownKey)
+  const isRetryAhead = retrying.some((other) => isUntried || runsIt(other))
+  const mustWait =
+    good.length > 0 ? isPassedOver && isRetryAhead : isRetryAhead || inFlight.some(isAhead)
+  if (!mustWait) return false
+  return !isOpenWaitOver(context, run)
+}
+
+/**
+ * A replacement does not begin while it knows of a retry. So a canary that returns with one waits
+ * only for as long as a handover may take that has begun without this knowledge.
+ */
+function isRetryAwaited({ facts, wakeup }: RolloutContext, run: Run, bootedMs: number): boolean {
+  const { migrateMs, startMs } = facts.rollout.policy.time
+  const handoverMs = startMs + (facts.known.body.kind === 'stateful' ? migrateMs : 0)
+  return run.failedTries > 0 && wakeup.reached(bootedMs + rejoinMs + handoverMs)
+}
+
+/** Whether a member of a small plan has yet to start the release, which another now doubts or has failed. */
+export function awaitsDoubt(context: RolloutContext, run: Run): boolean {
+  if (context.facts.rollout.rules.turnBy !== 'queue' || run.phase !== 'hold') return false
+  if (hasTried(context, run)) return false
+  return resourceHolders(context).length > 0 || smallPlanProgress(context, run).failed.length > 0
+}
+
+/**
+ * Whether this canary leaves the release to another one. It goes back if it has booted with the
+ * release after it was replaced, and does not begin its handover if the first canary has returned.
+ */
+export function yieldsToOtherCanary(context: RolloutContext): boolean {
+  const { input, facts } = context
+  const { running, busy, busyWith, bootedMs, hasGroup, analysis } = input.node
+  const isThis = (id: Bytes | null | undefined): boolean => !!id && equal(id, facts.id)
+  const isJudged = isThis(analysis?.release) && analysis?.state !== 'measuring'
+  const mayYield = isThis(running)
+    ? bootedMs !== undefined && hasGroup !== true && !isJudged
+    : isThis(busy) && busyWith === undefined
+  return mayYield && leavesToOtherCanary(context)
+}
+
+/** Whether a canary whose turn has come must not go on, because another one has the release. */
+export function leavesToOtherCanary(context: RolloutContext): boolean {
+  const { input, facts } = context
+  const { turnBy, needsFirstSuccess } = facts.rollout.rules
+  if (turnBy !== 'queue' || !needsFirstSuccess) return false
+  const run = input.memory.runs[facts.hex]
+  const isCounted = run?.enrolments.some(({ arm, isReporter }) => arm === 'canary' && isReporter)
+  if (run?.phase !== 'filling' || isCounted !== true || input.node.blocksGroup === true)
+    return false
+  return !includesId(facts.id, input.self.appliedNow) && hasOtherCanary(context, run)
+}
+
+/**
+ * When the node may report on the current stage, in either arm, or null for no delay. There is none
+ * in small plans, which need every node, in tiny stages, which would be skipped, or with a short
+ * fill deadline, which would stall.
+ */
+function quietEndMs(context: RolloutContext, run: Run): number | null {
+  const fromMs = reportsFromMs(context.input)
+  const planned = fromMs === null ? undefined : stageAt(context, run.stage)
+  if (planned === undefined) return null
+  const { stagePlan, policy, rules } = context.facts.rollout
+  const isTiny = stagePlan.nodes * armsAt(context, planned).canariesPpm <= tinyNodes * PPM
+  const isBrief = policy.plan.fillWithinMs <= 2 * quietMs
+  return !rules.hasStages || isTiny || isBrief ? null : fromMs
+}
+
+/** Whether the node is still in its quiet period and so belongs to no arm. */
+export function isInQuietPeriod(context: RolloutContext, run: Run): boolean {
+  const fromMs = quietEndMs(context, run)
+  return fromMs !== null && !context.wakeup.reached(fromMs)
+}
+
+/** The stage's effective start for this node: no earlier than it may report. */
+export function effectiveStartMs(context: RolloutContext, run: Run): number {
+  return Math.max(run.startMs, quietEndMs(context, run) ?? 0)
+}
+
+/**
+ * Whether the rollout needs this node's report, for a stage's quota or as its only canary. If so,
+ * the node postpones its upgrade until it may report. Otherwise a fleet that was entirely offline
+ * would upgrade without reports, and stall. Other nodes, including those leaving a broken release,
+ * do not wait.
+ */
+function isReportNeeded(context: RolloutContext, run: Run, position: RolloutPosition): boolean {
+  if (run.staged.solo) return true
+  const quota = stageAt(context, run.stage)?.minCanaries ?? 0
+  return quota > 0 && isReporter(context, { arm: 'canary', stage: run.stage, position })
+}
+
+/** Describes the quiet period for `why`, or returns null. */
+function describeQuietPeriod(context: RolloutContext, run: Run): string | null {
+  const { input } = context
+  if (!isInQuietPeriod(context, run)) return null
+  const left = formatTimeSpan((quietEndMs(context, run) ?? input.nowMs) - input.nowMs)
+  return `offline for more than a week, reporting resumes in ${left}`
+}
 
 /** Where the node stands in the plan's order. */
 export interface Place {

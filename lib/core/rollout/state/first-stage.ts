@@ -2,7 +2,7 @@
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { firstStageOf } from '../../records/authority/pace-extension.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
-import { dateOf } from './accepted-failures.ts'
+import { dateOf } from './failures.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 
 /** Any `widen` ends it. */

@@ -1,16 +1,16 @@
-/** The input of `decide`. */
+/** The input of `decide`, and the timer that tells when a decision must be made again. */
+import { equal, type Bytes } from '../../base/bytes.ts'
+import type { CanaryVerdict } from '../../cutover/guard/group-harm.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
+import type { Policy, Window } from '../../records/authority/policy.ts'
 import type { Cause } from '../../records/evidence/types.ts'
+import type { Keyring } from '../../trust/private/keyring.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { AnalysisState } from '../analysis/types.ts'
 import type { Labels } from '../plan/selector.ts'
-import type { RolloutMemory } from './memory.ts'
-import type { Policy, Window } from '../../records/authority/policy.ts'
 import type { ZoneOffset } from './maintenance-windows.ts'
-import type { Keyring } from '../../trust/private/keyring.ts'
-import { equal, type Bytes } from '../../base/bytes.ts'
-import type { CanaryVerdict } from '../../cutover/guard/group-harm.ts'
+import type { RolloutMemory } from './memory.ts'
 
 /** Operator settings other than level, hold and pin. */
 export interface OperatorPolicy {
@@ -329,4 +329,40 @@ export interface NetworkFacts {
 
 export function includesId(id: Bytes, list: readonly Bytes[] = []): boolean {
   return list.some((other) => equal(other, id))
+}
+
+/**
+ * Collects what one decision waits for: a time, or a sync with peers. `decide` returns both, so
+ * that its caller can sleep until then and start the sync.
+ */
+export class NextWakeup {
+  readonly #nowMs: number
+  #untilMs = Infinity
+  #needsSync = false
+
+  constructor(nowMs: number) {
+    this.#nowMs = nowMs
+  }
+
+  /** Whether `atMs` has passed. If not, it is recorded as a time to wake up. */
+  reached(atMs: number): boolean {
+    if (atMs <= this.#nowMs) return true
+    this.#untilMs = Math.min(this.#untilMs, atMs)
+    return false
+  }
+
+  /** Whether the node has synced since `sinceMs`. If not, a sync is recorded as needed. */
+  synced(network: NetworkFacts, sinceMs: number, options?: { readonly anyPeer: boolean }): boolean {
+    const isSynced = network.settledSince(sinceMs, options)
+    this.#needsSync ||= !isSynced
+    return isSynced
+  }
+
+  get untilMs(): number | null {
+    return this.#untilMs === Infinity ? null : this.#untilMs
+  }
+
+  get needsSync(): boolean {
+    return this.#needsSync
+  }
 }

@@ -2,11 +2,15 @@ import type { Code } from '../../../core/base/error-codes.ts'
 import { HOUR } from '../../../core/base/units.ts'
 import { isClockOff } from '../../../core/rollout/approval/authority-checks.ts'
 import type { EraFacts } from '../../../core/rollout/state/input.ts'
-import { collectEraReports, eraShare } from '../../../core/rollout/eras/fleet-support.ts'
+import {
+  collectEraReports,
+  eraBacking,
+  eraBitsOf,
+  eraShare
+} from '../../../core/rollout/eras/fleet-support.ts'
 import { noBacking } from '../../../core/rollout/eras/lock-in.ts'
 import { stepEras, type EraState } from '../../../core/rollout/eras/state-machine.ts'
 import { dateText, eraPlans, type EraPlan } from '../../../core/rollout/eras/plans.ts'
-import { eraBacking, eraBitsOf } from '../../../core/rollout/eras/census-bits.ts'
 import type { GuardResult } from '../release-guards.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps, NodePorts } from '../dependencies.ts'

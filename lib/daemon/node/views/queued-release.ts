@@ -1,6 +1,6 @@
 /** Describes releases that are waiting for an earlier rollout to end. */
 import { equal } from '../../../core/base/bytes.ts'
-import { describeQueueWait } from '../../../core/rollout/decide/queue-wait.ts'
+import { describeQueueWait } from '../../../core/rollout/decide/rollout-view.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'

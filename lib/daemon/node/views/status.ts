@@ -34,7 +34,7 @@ import type {
   RollbackView
 } from './views.ts'
 import { verdictsLine } from '../../../core/cutover/journal-replay.ts'
-import { describeWaits } from '../../../core/rollout/state/wait-text.ts'
+import { describeWaits } from '../../../core/rollout/state/wait.ts'
 
 /** Builds the result of `ota-node status`. */
 export function buildStatus(snapshot: NodeSnapshot): StatusView {

@@ -16,7 +16,7 @@ import {
   type AuthorityCheckId
 } from '../../../core/rollout/approval/authority-checks.ts'
 import { releaseAuthorization } from '../../../core/rollout/state/release-facts.ts'
-import { checkUpgradePath } from '../../../core/rollout/eligibility/upgrade-path.ts'
+import { checkUpgradePath } from '../../../core/rollout/eligibility/version-step.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { releaseSeed } from '../../../core/trust/state/release-draw.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'

@@ -18,7 +18,7 @@ import { emptyCanary, type Canary } from '../../../core/rollout/analysis/driver.
 import { canaryFormat } from '../../../core/rollout/analysis/format.ts'
 import { isMeasurable } from '../../../core/rollout/analysis/checks/requests/measuring.ts'
 import { addSamples, emptySample, type Sample } from '../../../core/rollout/analysis/sample.ts'
-import { Sketch } from '../../../core/rollout/gate/quantile-sketch.ts'
+import { Sketch } from '../../../core/rollout/gate/quantile-test.ts'
 import {
   analysisSettings,
   type AnalysisSettings

@@ -1,7 +1,7 @@
 import { OtaError } from '../../../core/base/errors.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { MetricTotals } from '../../../core/records/measurement.ts'
-import { Sketch } from '../../../core/rollout/gate/quantile-sketch.ts'
+import { Sketch } from '../../../core/rollout/gate/quantile-test.ts'
 import { isMetricName, scaleReading } from '../../../core/rollout/plan/metric-reading.ts'
 
 export interface Readings extends MetricTotals {

@@ -1,7 +1,7 @@
 /** The person who runs one node. Each command that the node accepts is noted in its wishes. */
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
-import type { VoteChoice } from '../../../../lib/core/rollout/approval/draft-vote.ts'
+import type { VoteChoice } from '../../../../lib/core/rollout/approval/votes.ts'
 import type { Node } from '../../../../lib/daemon/node/node.ts'
 import type { ApplyOptions } from '../../../../lib/daemon/node/operator/overrides.ts'
 import type { Published } from '../published.ts'

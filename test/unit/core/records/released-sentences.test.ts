@@ -11,7 +11,7 @@ import {
   decodeStatusReport,
   encodeStatusReport
 } from '../../../../lib/core/records/status-report.ts'
-import { analysisBlock } from '../../../../lib/core/rollout/progress/own-analysis.ts'
+import { analysisBlock } from '../../../../lib/core/rollout/progress/own-attempt.ts'
 import {
   crowded,
   newId,

@@ -4,8 +4,7 @@ import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { takeCensus } from '../../../../lib/core/rollout/reporting/census.ts'
-import { NextWakeup } from '../../../../lib/core/rollout/state/wakeup.ts'
-import type { DecideInput } from '../../../../lib/core/rollout/state/input.ts'
+import { NextWakeup, type DecideInput } from '../../../../lib/core/rollout/state/input.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 const runCensus = (input: DecideInput) =>

@@ -3,8 +3,10 @@ import test from 'brittle'
 import * as fc from 'fast-check'
 import { isSameMajorVersion } from '../../../../lib/core/base/version-order.ts'
 import type { Release } from '../../../../lib/core/records/authority/release.ts'
-import { checkUpgradePath } from '../../../../lib/core/rollout/eligibility/upgrade-path.ts'
-import { approvalNeed } from '../../../../lib/core/rollout/eligibility/version-step.ts'
+import {
+  approvalNeed,
+  checkUpgradePath
+} from '../../../../lib/core/rollout/eligibility/version-step.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'

@@ -7,7 +7,7 @@ import { Pool } from '../../../../lib/core/evidence/pool.ts'
 import type { PoolMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
 import { encodeEvidence, sealEvidence } from '../../../../lib/core/records/evidence/envelope.ts'
 import type { Evidence, Vote } from '../../../../lib/core/records/evidence/types.ts'
-import { voteResult } from '../../../../lib/core/rollout/approval/vote-result.ts'
+import { voteResult } from '../../../../lib/core/rollout/approval/votes.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import {
   SimulatedFleet,

@@ -9,7 +9,7 @@ import {
   parseChoice,
   type VoteRequest,
   type Voter
-} from '../../../../lib/core/rollout/approval/draft-vote.ts'
+} from '../../../../lib/core/rollout/approval/votes.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import type { Evidence } from '../../../../lib/core/records/evidence/types.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'

@@ -1,6 +1,6 @@
 // Tests the metric quantile sketch and the bucket that a node reports from it.
 import test from 'brittle'
-import { bucketOf, Sketch } from '../../../../../lib/core/rollout/gate/quantile-sketch.ts'
+import { bucketOf, Sketch } from '../../../../../lib/core/rollout/gate/quantile-test.ts'
 import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
 
 function randomSketch(

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../../lib/core/base/units.ts'
-import { narrowToCurrent } from '../../../../../lib/core/rollout/outcome/shared-label.ts'
+import { narrowToCurrent } from '../../../../../lib/core/rollout/outcome/in-service.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
 import { standingReleases } from '../../../../../lib/publisher/review/earlier-releases.ts'
 import { SimulatedFleet } from '../../../../support/core/rollout/simulated-fleet.ts'

@@ -1,23 +1,29 @@
-/** Finds what keeps a staged rollout from advancing. */
-import { isNextStepSafe, evaluateGate, thresholds } from '../gate/evaluate.ts'
-import { exceedsStop, stopsOf } from '../plan/gate-extensions.ts'
-import type { Run } from '../state/memory.ts'
-import { isSafeByMeasurement, mayEndBakeEarly } from '../progress/pace.ts'
-import { soloStall } from './solo-canary.ts'
-import { armsAt, stageAt, tallyOf, type RolloutContext } from '../progress/context.ts'
-import type { Aggregate } from '../../evidence/reports/aggregator.ts'
-import { stageCounts, withdrawnNodes } from '../progress/presence.ts'
-import { hasMajority, isOffline } from '../state/liveness.ts'
-import { lostCanaries } from './lost-canaries.ts'
+/**
+ * Blocked stages: what keeps a staged rollout from advancing, and which nodes upgrade meanwhile to
+ * provide the evidence that decides it.
+ */
 import type { Bytes } from '../../base/bytes.ts'
+import { cached } from '../../base/once.ts'
+import { PPM } from '../../base/units.ts'
+import { jitterDraw, type U64 } from '../../evidence/draws.ts'
+import { rulesOf } from '../../evidence/modes.ts'
+import type { Aggregate } from '../../evidence/reports/aggregator.ts'
+import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { quotaOf } from '../../grounds/tally.ts'
+import { evaluateGate, isNextStepSafe, thresholds } from '../gate/evaluate.ts'
+import { exceedsStop, stopsOf } from '../plan/gate-extensions.ts'
+import { armsAt, checkpointMs, stageAt, tallyOf, type RolloutContext } from '../progress/context.ts'
+import { canaryEnrolment, hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
+import { isSafeByMeasurement, mayEndBakeEarly } from '../progress/pace.ts'
+import { stageCounts, withdrawnNodes } from '../progress/presence.ts'
 import { assignedNodes } from '../progress/stage-size.ts'
-import { channelMembers } from '../state/channel-members.ts'
+import { channelMembers, hasMajority, isOffline, namedNodes } from '../state/members.ts'
+import type { Run } from '../state/memory.ts'
+import type { Wait } from '../state/wait.ts'
+import { lostCanaries } from './halt.ts'
 import { intermittentHold } from './intermittent-plan.ts'
 import { hasOpenHoldEnded, isHeldForSigners, renewedFailures } from './open-hold.ts'
-import { rulesOf } from '../../evidence/modes.ts'
-import { namedNodes } from '../state/node-names.ts'
-import type { Wait } from '../state/wait.ts'
-import { quotaOf } from '../../grounds/tally.ts'
+import { soloStall } from './solo-canary.ts'
 
 /** What blocks the next stage, while nodes of the current stage may still upgrade. */
 export function missingEvidence(context: RolloutContext, run: Run): readonly Wait[] {
@@ -149,4 +155,63 @@ function exceededStops({ input, facts }: RolloutContext): readonly Wait[] {
     if (!exceedsStop(stop, { bad, of: aggregate.n })) return []
     return { kind: 'over-limit', what: stop.what, bad, of: aggregate.n, limit: stop }
   })
+}
+
+/**
+ * Two early failures cause a hold, which could never halt or clear without more evidence. So nodes
+ * keep upgrading one at a time in jitter order, each after the previous report is due, up to the
+ * stage's number of reporters.
+ */
+export function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
+  const { input, facts, wakeup } = context
+  const { rollout } = facts
+  const planned = rollout.stagePlan.list[run.stage - 1]
+  const aggregate = input.pool.aggregate(facts.hex)
+  if (planned === undefined) return false
+  if (!input.self.member || renewedFailures(context).length > 0) return false
+  // After a brake or pause, continue only once the evidence has cleared.
+  if ((run.lapsedMs ?? null) !== null) return false
+  const maxCanaries =
+    run.staged.reservesActive === true ? planned.maxCanariesOnHold : planned.maxCanaries
+  if ((aggregate.stages[run.stage]?.canaries ?? 0) >= maxCanaries) return false
+  if (keepsTurn(context, run) && canaryEnrolment(run)?.stage === run.stage) return true
+  // A node that has withdrawn cannot enrol again, so the next one would not see it begin.
+  if (hasWithdrawn(run)) return false
+  const last = lastSwitched(context, run.stage)
+  if (last === null) return true
+  const openMs = last.receivedMs + checkpointMs(context, checkpoint.first)
+  if (!wakeup.reached(openMs)) return false
+  const { settleMs } = rollout.policy.gate
+  // The eligible range doubles every `settle`, because the next nodes may be offline.
+  const arm = Math.max(1, Math.floor((rollout.stagePlan.nodes * planned.widthPpm) / PPM))
+  const behind = delayOf(context, run.stage, input.self.nodeKey) - last.delay
+  let ticks = 0
+  while (ticks < 64 && ((1n << 64n) << BigInt(ticks)) / BigInt(arm) < behind) ticks++
+  return wakeup.reached(openMs + ticks * settleMs)
+}
+
+interface Switched {
+  readonly receivedMs: number
+  readonly delay: U64
+}
+
+/** The latest enrolment time and the largest jitter draw among a stage's canaries. */
+function lastSwitched(context: RolloutContext, stage: number): Switched | null {
+  const aggregate = context.input.pool.aggregate(context.facts.hex)
+  const byStage = cached(cache, aggregate, () => new Map())
+  return cached(byStage, stage, () => {
+    const canaries = tallyOf(context).canaries.filter((reporter) => reporter.stage === stage)
+    if (canaries.length === 0) return null
+    const delays = canaries.map(({ key }) => delayOf(context, stage, key))
+    return {
+      receivedMs: Math.max(...canaries.map(({ receivedMs }) => receivedMs)),
+      delay: delays.reduce((a, b) => (a > b ? a : b))
+    }
+  })
+}
+
+const cache = new WeakMap<Aggregate, Map<number, Switched | null>>()
+
+function delayOf({ facts }: RolloutContext, stage: number, nodeKey: Bytes): U64 {
+  return jitterDraw({ draw: facts.rollout.draw, stage, nodeKey })
 }

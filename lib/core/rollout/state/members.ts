@@ -1,14 +1,52 @@
-/** Tells whether a node still takes part in a rollout, from its presence records and the census. */
-import { equal, type Bytes } from '../../base/bytes.ts'
-import { SECOND, HOUR } from '../../base/units.ts'
+/**
+ * The members of a rollout's channel: who they are, what people call them, and whether their presence
+ * records show that they still take part.
+ */
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { HOUR, SECOND } from '../../base/units.ts'
 import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
-import type { Rollout } from '../../evidence/rollouts.ts'
-import type { DecideInput } from './input.ts'
-import type { Run } from './memory.ts'
-import { type MembersInput, channelMembers } from './channel-members.ts'
 import type { NodePresence } from '../../evidence/presence-store.ts'
-import { type NextWakeup } from './wakeup.ts'
-import { type Voter } from '../../evidence/reports/verdict-set.ts'
+import type { Voter } from '../../evidence/reports/verdict-set.ts'
+import type { Rollout } from '../../evidence/rollouts.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { toShortZ32, toZ32 } from '../../trust/z32.ts'
+import type { DecideInput, NextWakeup } from './input.ts'
+import type { Run } from './memory.ts'
+
+interface Selection {
+  readonly trustState: TrustState
+  readonly channel: string
+  readonly members: readonly CensusMember[]
+}
+
+export type MembersInput = Pick<DecideInput, 'trustState' | 'pool' | 'nowMs'>
+
+const cache = new WeakMap<readonly CensusMember[], Selection>()
+
+/**
+ * A member's channel is that of the rollout it reports on, or else of the release it runs. One with
+ * neither may belong here. The list is reused while the census is unchanged.
+ */
+export function channelMembers(input: MembersInput, { known }: Rollout): readonly CensusMember[] {
+  const { trustState } = input
+  const { channel } = known.body
+  const all = input.pool.members(input.nowMs)
+  const cached = cache.get(all)
+  if (cached?.trustState === trustState && cached.channel === channel) return cached.members
+  const channels = new Map(
+    trustState.releases.map(({ id, body }) => [toHex(id).slice(0, 16), body.channel])
+  )
+  const members = all.filter(
+    ({ about, running }) => (channels.get(about) ?? channels.get(running) ?? channel) === channel
+  )
+  cache.set(all, { trustState, channel, members })
+  return members
+}
+
+/** Without any, a follower that waited for a member would never upgrade. */
+export function hasMembers(input: MembersInput, rollout: Rollout): boolean {
+  return input.pool.aggregate(rollout.hex).n > 0 || channelMembers(input, rollout).length > 0
+}
 
 /** A node repeats its presence this often during a rollout, and is gone after three are missing. */
 export const presenceIntervalMs = 45 * SECOND
@@ -195,4 +233,32 @@ export function isFollowedWithApp(input: MembersInput, facts: Context['facts']):
   return followersOf(input, facts).some(
     ({ hex }) => (input.pool.presence.get(hex)?.running ?? noRelease) !== noRelease
   )
+}
+
+const listedMax = 12
+
+/** The first of some nodes by name and short id, and the number of all. */
+export interface NamedNodes {
+  readonly names: readonly string[]
+  /** Their whole keys, in the same order. */
+  readonly keys: readonly string[]
+  readonly count: number
+}
+
+type Nodes = readonly { readonly key: Bytes }[]
+
+/** Names alone need not be unique. */
+export function namedNodes({ self, network }: DecideInput, nodes: Nodes): NamedNodes {
+  const listed = nodes.slice(0, listedMax)
+  const names = listed.map(({ key }) => {
+    if (equal(key, self.nodeKey)) return 'this node'
+    const name = network.nameOf?.(key)
+    return name ? `${name} (${toShortZ32(key)})` : toShortZ32(key)
+  })
+  return { names, keys: listed.map(({ key }) => toZ32(key)), count: nodes.length }
+}
+
+export function listNodes({ names, count }: NamedNodes, max = listedMax): string {
+  const listed = names.slice(0, max)
+  return `${listed.join(', ')}${count > listed.length ? ` and ${count - listed.length} more` : ''}`
 }

@@ -1,21 +1,33 @@
 /**
- * Lets a staged plan start on the members that a bad release has left broken, without changing its
- * stages. One broken member upgrades before the first stage, and then one healthy node. The other
- * broken members follow ahead of their own stages. Each still reports in its own stage.
+ * The two cases in which members of a staged plan do not upgrade in the order of the draw: broken
+ * members go first, and an immediate rollout has no stages to wait for.
  */
-import { drawPosition } from '../../evidence/draws.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
+import { drawPosition, rankSpace, type U64 } from '../../evidence/draws.ts'
+import { hasAbstained, hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import { stageLag } from '../../evidence/rollouts.ts'
 import { stageOf } from '../../evidence/stage-plan.ts'
+import { quotaOf } from '../../grounds/tally.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
+import { immediateTimes } from '../plan/immediate-plan.ts'
 import { doBrokenMembersGoFirst, pendingMembers, runningNode } from '../progress/broken-members.ts'
 import { badReleasesBefore, helpsNodesOf } from '../progress/broken-nodes.ts'
+import {
+  isSettled,
+  tallyOf,
+  turnMs,
+  type RolloutContext,
+  type RolloutPosition
+} from '../progress/context.ts'
 import { keepsTurn } from '../progress/own-attempt.ts'
-import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
-import { tallyOf, type RolloutContext, type RolloutPosition } from '../progress/context.ts'
-import { channelMembers } from '../state/channel-members.ts'
+import { hasBrokenCanaries, wasBroken } from '../state/failures.ts'
+import { channelMembers, isGone, livenessOf } from '../state/members.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { brokenShare, canariesMax, isTurnOverdue, soloProgress } from './solo-canary.ts'
-import { hasAbstained, hasSucceeded } from '../../evidence/reports/reporter.ts'
+
+// Lets a staged plan start on the members that a bad release has left broken, without changing its
+// stages. One broken member upgrades before the first stage, and then one healthy node. The other
+// broken members follow ahead of their own stages. Each still reports in its own stage.
 
 /** A release that `fixes` another has signed stages for the broken nodes. */
 function appliesTo({ facts }: RolloutContext): boolean {
@@ -104,4 +116,44 @@ export function earlyStageOf(
   if (tallyOf(context).succeeded.length === 0 || !doBrokenMembersGoFirst(context, run)) return null
   const u = BigInt(Math.floor(Number(position.u) * brokenShare(context)))
   return stageOf(rollout.stagePlan, { u, population: 0, lag: position.lag })
+}
+
+// The rules of an immediate rollout: a return to files that were recently in service, or one that
+// the signers have told to finish. Half of the nodes upgrade at once and then the rest, and a node
+// succeeds when its app is healthy. Failures hold and halt it as they do any other.
+
+/** The second half waits no longer than this for a first half that neither succeeds nor fails. */
+const firstHalfMaxMs = 5 * MINUTE
+/** Lets the enrolment of the last node reach the others. */
+const enrolmentMs = 5 * SECOND
+
+/** Whether a node of a staged plan may upgrade, given its position `u`. */
+export function isImmediateTurn(context: RolloutContext, run: Run, u: U64): boolean {
+  const { wakeup } = context
+  if (run.staged.solo || u < rankSpace / 2n)
+    return wakeup.reached(turnMs(context, run.stage, run.startMs))
+  const secondHalfMs = run.startMs + immediateTimes.spreadMs
+  if (!wakeup.reached(turnMs(context, run.stage, secondHalfMs))) return false
+  const canaries = presentCanaries(context, run)
+  return (
+    canaries.length === 0 ||
+    canaries.some(hasSucceeded) ||
+    wakeup.reached(run.startMs + firstHalfMaxMs)
+  )
+}
+
+/** Whether all turns of a staged plan have passed, and nine in ten nodes that took theirs succeeded. */
+export function hasImmediateSucceeded(context: RolloutContext, run: Run): boolean {
+  const endMs = run.startMs + 2 * immediateTimes.spreadMs + enrolmentMs
+  if (run.staged.solo || run.suspension || !context.wakeup.reached(endMs)) return false
+  const canaries = presentCanaries(context, run)
+  const succeeded = canaries.filter(hasSucceeded).length
+  const quota = Math.max(1, quotaOf(context.facts.rollout.rules, canaries.length))
+  return succeeded >= quota && isSettled(context, endMs)
+}
+
+function presentCanaries(context: RolloutContext, run: Run): readonly Reporter[] {
+  return tallyOf(context).active.filter(
+    (node) => node.result.failures > 0 || !isGone(livenessOf(context, run, node))
+  )
 }
