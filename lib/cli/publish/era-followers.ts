@@ -4,7 +4,7 @@ import { attempt, isOtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import { canHaveFollowers } from '../../publisher/members/known-followers.ts'
 import { followerSupport, type FollowerSupport } from '../../publisher/fleet/follower-eras.ts'
@@ -69,7 +69,7 @@ async function readListedEras(
   let downloads = mayDownload ? downloadsMax : 0
   for (const [id] of tally(daemons.flatMap(({ release }) => release ?? []))) {
     const { artifacts = [] } =
-      findHeldRelease(session.authority.trustState, fromZ32(id))?.body ?? {}
+      findStoredRelease(session.authority.trustState, fromZ32(id))?.body ?? {}
     const cached = artifacts.map(({ treeDigest }) => cachedOtaJson(session.publisher, treeDigest))
     const builds = (await Promise.all(cached)).filter((otaJson) => otaJson !== null)
     const [artifact] = artifacts

@@ -3,7 +3,7 @@ import type { Code } from '../base/error-codes.ts'
 import { isOtaError, OtaError, attempt, type Facts } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import type { AuthId } from '../records/frames/authority.ts'
-import type { TrustState, HeldStatement } from '../trust/state/trust-state.ts'
+import type { TrustState, RetainedStatement } from '../trust/state/trust-state.ts'
 import { advanceChain } from '../trust/state/derive-state.ts'
 import { statementId } from '../trust/ids.ts'
 import { Admission, type AdmissionResult } from '../trust/intake/admission.ts'
@@ -240,7 +240,7 @@ export class Authority {
     ])
   }
 
-  async #write(changed: readonly HeldStatement[], before: TrustState['held']): Promise<void> {
+  async #write(changed: readonly RetainedStatement[], before: TrustState['held']): Promise<void> {
     for (const entry of changed.toSorted((a, b) => writeOrder(a.parsed, b.parsed))) {
       const { id } = entry.parsed.known
       await this.#files.write(folderFor(entry), entry)
@@ -320,8 +320,8 @@ interface InitialState extends Pick<Retention, 'statementsMax'> {
 }
 
 interface Changes {
-  readonly changed: readonly HeldStatement[]
-  readonly removed: readonly HeldStatement[]
+  readonly changed: readonly RetainedStatement[]
+  readonly removed: readonly RetainedStatement[]
 }
 
 /** The file changes between two states, or null if there is nothing to persist. */

@@ -3,7 +3,7 @@ import { compare, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { trustStepsMax } from '../base/limits.ts'
 import { encodeStatement, STATEMENT } from '../records/authority/statement.ts'
 import type { AuthId } from '../records/frames/authority.ts'
-import type { TrustState, HeldStatement } from '../trust/state/trust-state.ts'
+import type { TrustState, RetainedStatement } from '../trust/state/trust-state.ts'
 import type { ParsedStatement } from '../trust/state/known-statement.ts'
 import { keyPartType } from '../records/authority/key-record.ts'
 import { keyPartOf } from '../trust/private/held-records.ts'
@@ -20,7 +20,7 @@ const maxTried = 4_096
 const maxCatchUpTrusts = 128
 
 /** Only admitted and kept statements are offered, never pending ones. */
-function isOffered({ status }: HeldStatement): boolean {
+function isOffered({ status }: RetainedStatement): boolean {
   return status.tag === 'admitted' || status.tag === 'kept'
 }
 
@@ -67,7 +67,7 @@ export const carriedReleases = memoize((trustState: TrustState): readonly Bytes[
 })
 
 /** Whether this is a release that a new trust has left without its quorum. */
-export function hasLostQuorum({ parsed, settled, status }: HeldStatement): boolean {
+export function hasLostQuorum({ parsed, settled, status }: RetainedStatement): boolean {
   return parsed.tag === 'release' && settled && status.tag === 'pending'
 }
 
@@ -155,7 +155,7 @@ function typePriority({ type }: AuthId): number {
   return [STATEMENT.control, keyPartType, STATEMENT.variables].includes(type) ? 0 : 1
 }
 
-function toAuthId({ parsed }: HeldStatement): AuthId {
+function toAuthId({ parsed }: RetainedStatement): AuthId {
   const { id, signers } = parsed.known
   const base = { type: typeOf(parsed), id, a: 0, b: 0, sigs: signers.length }
   if (parsed.tag === 'trust') return { ...base, a: parsed.known.body.version }
@@ -169,7 +169,7 @@ function typeOf(parsed: ParsedStatement): number {
 }
 
 function rank(
-  { parsed }: HeldStatement,
+  { parsed }: RetainedStatement,
   { network, trust }: TrustState,
   peerTrust: number
 ): number {
@@ -182,11 +182,11 @@ function rank(
   return 4 + (Number.MAX_SAFE_INTEGER - 4 - version)
 }
 
-function issuedMs({ parsed }: HeldStatement): number {
+function issuedMs({ parsed }: RetainedStatement): number {
   const body = keyPartOf(parsed) ?? parsed.known.body
   return 'head' in body ? body.head.issuedMs : 0
 }
 
-function byId(a: HeldStatement, b: HeldStatement): number {
+function byId(a: RetainedStatement, b: RetainedStatement): number {
   return compare(a.parsed.known.id, b.parsed.known.id)
 }

@@ -3,7 +3,7 @@ import { attempt, isOtaError, OtaError, orNull } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import { decodeStatement, encodeStatement, type Statement } from '../records/authority/statement.ts'
 import type { Checkpoint } from '../trust/state/chain.ts'
-import type { TrustState, HeldStatement } from '../trust/state/trust-state.ts'
+import type { TrustState, RetainedStatement } from '../trust/state/trust-state.ts'
 import type { ParsedStatement } from '../trust/state/known-statement.ts'
 import { statementId } from '../trust/ids.ts'
 import { readStatement } from '../trust/intake/read-statement.ts'
@@ -73,7 +73,7 @@ export class StatementStore {
     return found
   }
 
-  async write(place: StatementFolder, entry: HeldStatement): Promise<void> {
+  async write(place: StatementFolder, entry: RetainedStatement): Promise<void> {
     const { statement, id } = entry.parsed.known
     await this.#disk.writeDurable(this.#path(place, id), encodeStatement(statement))
   }
@@ -195,7 +195,7 @@ export class StatementStore {
 }
 
 /** A statement is stored in `trusted` once it has reached its quorum. */
-export function folderFor({ settled }: Pick<HeldStatement, 'settled'>): StatementFolder {
+export function folderFor({ settled }: Pick<RetainedStatement, 'settled'>): StatementFolder {
   return settled ? 'trusted' : 'pending'
 }
 

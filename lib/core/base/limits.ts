@@ -22,7 +22,7 @@ export const evidenceBytesMax = 1_024
 /** Body of an evidence statement. */
 export const evidenceBodyBytesMax = 256
 /** All evidence in memory except certificates. Leaves room for the app on a 512 MB host. */
-export const evidenceHeldBytesMax = 32 * MIB
+export const evidenceMemoryBytesMax = 32 * MIB
 /** Invite and certificate together. */
 export const membershipBytesMax = 1_024
 /** Statements without a quorum, per signing key, so that drafts cannot fill disks. */

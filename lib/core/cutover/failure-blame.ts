@@ -35,7 +35,7 @@ const signals: Readonly<Partial<Record<Reason, ProcessFacts['signal']>>> = {
 }
 
 /** What the state machine has seen. */
-export type Observation =
+export type CutoverEvent =
   /** The web process has failed in its trial. */
   | { readonly tag: 'trial-failure'; readonly reason: Reason }
   /** Such a failure has been held. The stop guard gives a rollback its turn. */
@@ -75,14 +75,14 @@ export interface FailureRow
     Decision<ProcessRow['action'] | AttemptRow['action']>,
     Pick<ProcessRow, 'fault' | 'isHeld' | 'excuse'> {}
 
-export function blameFailure(state: CutoverState, seen: Observation): FailureRow {
+export function blameFailure(state: CutoverState, seen: CutoverEvent): FailureRow {
   return judgeFailure(state, seen).row
 }
 
 /** Also counts the attempt, if the old version has been observed after it. */
 export function judgeFailure(
   state: CutoverState,
-  seen: Observation
+  seen: CutoverEvent
 ): { readonly row: FailureRow; readonly attempts: Attempts } {
   const failure = seen.tag === 'old-version-observed' ? seen.failure : null
   const release =
@@ -112,7 +112,7 @@ type Tested = Pick<AttemptFacts, 'oldVersion' | 'course'>
 
 function processFacts(
   state: CutoverState,
-  seen: Observation,
+  seen: CutoverEvent,
   release: string,
   compared: Untested
 ): ProcessFacts {
@@ -152,7 +152,7 @@ function processFacts(
   }
 }
 
-function isAfterBoot(seen: Observation): boolean {
+function isAfterBoot(seen: CutoverEvent): boolean {
   return 'followsBoot' in seen
     ? seen.followsBoot
     : 'op' in seen && seen.op.reason === 'machine-down'
@@ -163,22 +163,22 @@ export function followsBoot({ isRebooted, recoveredMs }: CutoverState, nowMs: nu
   return isRebooted && recoveredMs !== null && nowMs < recoveredMs + bootMs
 }
 
-function canRollBack(state: CutoverState, seen: Observation): boolean {
+function canRollBack(state: CutoverState, seen: CutoverEvent): boolean {
   // The app is down, so a floor does not stand in the way.
   if ('op' in seen) return !state.forbiddenTargets.includes(seen.op.from?.release ?? '')
   return findRollbackTarget(state, reasonOf(seen)) !== null
 }
 
-function reasonOf(seen: Exclude<Observation, { op: Op }>): Reason {
+function reasonOf(seen: Exclude<CutoverEvent, { op: Op }>): Reason {
   return ('failure' in seen ? seen.failure : 'finding' in seen ? seen.finding : seen).reason
 }
 
-function loggedConnectionError(seen: Observation): boolean {
+function loggedConnectionError(seen: CutoverEvent): boolean {
   if (seen.tag === 'late-event') return 'loggedConnectionError' in seen.event
   return seen.tag === 'finding' && seen.facts.loggedConnectionError === true
 }
 
-function observedSignal(state: CutoverState, seen: Observation): ProcessFacts['signal'] {
+function observedSignal(state: CutoverState, seen: CutoverEvent): ProcessFacts['signal'] {
   if (seen.tag === 'conversion-failed' && seen.isLasting)
     return versionHealth(state).status === 'unready' ? 'probe' : 'crash-loop'
   if (seen.tag === 'late-failure') {
@@ -190,7 +190,7 @@ function observedSignal(state: CutoverState, seen: Observation): ProcessFacts['s
 }
 
 /** What is known about the old version, and how the failure has developed. */
-function comparison(state: CutoverState, seen: Observation): Untested | Tested {
+function comparison(state: CutoverState, seen: CutoverEvent): Untested | Tested {
   const { healthPeriod: period } = state
   switch (seen.tag) {
     case 'trial-failure':

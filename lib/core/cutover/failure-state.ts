@@ -9,10 +9,10 @@ import type { Reason } from './failure-reasons.ts'
 export type Failure = InstalledFailure | OldVersionCheck
 
 /** The installed version fails. The state of the op determines which of these it can be. */
-export type InstalledFailure = HeldFailure | LateFailure | NoOtherVersion | FailedRollback
+export type InstalledFailure = PendingFailure | LateFailure | NoOtherVersion | FailedRollback
 
 /** A failure in a trial that awaits the group's verdict. */
-export interface HeldFailure {
+export interface PendingFailure {
   readonly kind: 'held'
   readonly reason: Reason
 }

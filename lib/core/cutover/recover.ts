@@ -16,7 +16,7 @@ import { resendParams, beginParamsTrial } from './edges/params-update.ts'
 import { restartLiveSlot } from './edges/previous-version-test.ts'
 import { finishCommit, onExitInTrial, staysWarm, startOnTrial } from './edges/trial.ts'
 import type { Op, SlotName, CutoverState } from './state.ts'
-import { isUp, otherSlot, StepBuilder, type Step, slotHolding } from './step-builder.ts'
+import { isUp, otherSlot, StepBuilder, type Step, slotRunning } from './step-builder.ts'
 import { failedRollbackOf } from './failure-state.ts'
 import { recoverStops, testAfterChecks, type LastStop } from './edges/unclean-stops.ts'
 import type { RunRecord } from './run-record.ts'
@@ -113,7 +113,7 @@ function withoutEarlierExit({ a, b }: CutoverState['slots']): CutoverState['slot
 }
 
 function liveSlot({ slots, routed }: RecoveryInput, pointer: Pointer | null): SlotName {
-  const holder = pointer && slotHolding({ slots }, pointer.release)
+  const holder = pointer && slotRunning({ slots }, pointer.release)
   return holder ?? routed ?? (slots.a === null ? 'a' : slots.b === null ? 'b' : 'a')
 }
 
@@ -182,11 +182,11 @@ function recoverStuck(step: StepBuilder, op: Op): void {
     return step.failure({ kind: isOnRelease ? 'cannot-roll-back' : 'cannot-return' })
   }
   // The installed version starts in the other version's slot, once that process has ended.
-  const other = slotHolding(
+  const other = slotRunning(
     step.state,
     isBackOnRelease(step.state) ? (op.from?.release ?? '') : op.release
   )
-  if (other === null || slotHolding(step.state, pointer?.release ?? '') !== null) return
+  if (other === null || slotRunning(step.state, pointer?.release ?? '') !== null) return
   if (
     other === step.state.routed &&
     overlaps(step.state, op) &&
@@ -338,7 +338,7 @@ function recoverRollback(step: StepBuilder, op: Op): void {
     const { live, slots } = step.state
     const current = slots[live]
     // The process may have restored the old parameters without that being journaled.
-    const isNamed = slotHolding(step.state, op.release) !== null
+    const isNamed = slotRunning(step.state, op.release) !== null
     if (current !== null && !isNamed) step.slot(live, { ...current, release: op.release })
     step.flip(next)
     return
@@ -392,6 +392,6 @@ function isWarm(step: StepBuilder, op: Op): boolean {
 }
 
 function targetSlot(step: StepBuilder, { slot }: Op, release: string): SlotName | null {
-  if (slot === null) return slotHolding(step.state, release)
+  if (slot === null) return slotRunning(step.state, release)
   return step.state.slots[otherSlot(slot)] === null ? null : otherSlot(slot)
 }

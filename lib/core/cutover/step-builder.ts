@@ -275,7 +275,7 @@ export function rollbackDueMs({ scheduledRollback }: CutoverState): number | nul
 }
 
 /** The slot whose process runs `release`, or null. */
-export function slotHolding(
+export function slotRunning(
   { slots }: Pick<CutoverState, 'slots'>,
   release: string
 ): SlotName | null {

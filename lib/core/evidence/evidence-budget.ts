@@ -1,4 +1,4 @@
-import { evidenceHeldBytesMax } from '../base/limits.ts'
+import { evidenceMemoryBytesMax } from '../base/limits.ts'
 
 /** A unit of evidence that is evicted as a whole. */
 export interface Evictable {
@@ -26,7 +26,7 @@ const checkInterval = 1_024
 
 /**
  * Keeps evidence within a memory limit. Evicted units are not accepted again. If nothing more can
- * be evicted, new reports are ignored, and a rollout that needs them holds.
+ * be evicted, new reports are ignored, and a rollout that needs them blocks.
  */
 export class EvidenceBudget {
   readonly #max: number
@@ -34,7 +34,7 @@ export class EvidenceBudget {
   #received = 0
   #isFull = false
 
-  constructor(measure: () => EvidenceUsage, max = evidenceHeldBytesMax) {
+  constructor(measure: () => EvidenceUsage, max = evidenceMemoryBytesMax) {
     this.#measure = measure
     this.#max = max
   }

@@ -41,8 +41,8 @@ export interface PlanRules {
   readonly needsFirstSuccess: boolean
   /** A node does its shadow run while it waits for its turn. */
   readonly shadowsEarly: boolean
-  /** A failure in an open network holds the rollout until the signers widen it. */
-  readonly holdsForSigners: boolean
+  /** A failure in an open network blocks the rollout until the signers widen it. */
+  readonly blocksForSigners: boolean
   /** If no node can report, installations are spread over this time, so that an abort can spare some. */
   readonly unreportedSpreadMs: number
 }
@@ -53,7 +53,7 @@ export interface NetworkRules {
   readonly knowsMembers: boolean
   /**
    * Anyone can create keys in an open network, so its reports, verdicts and votes only delay a
-   * rollout. They neither end it nor speed it up, and a hold expires unless it awaits the signers.
+   * rollout. They neither end it nor speed it up, and a block expires unless it awaits the signers.
    */
   readonly trustsReports: boolean
 }
@@ -97,7 +97,7 @@ export function planRules(policy: Policy, { isWidenedToAll = false } = {}): Plan
       isFast,
       needsFirstSuccess: !isImmediate || isHotfix || isFirstAtRisk,
       shadowsEarly: isPaced && !hasStages && !isImmediate,
-      holdsForSigners: extension.hasLastingHold(policy),
+      blocksForSigners: extension.hasLastingBlock(policy),
       unreportedSpreadMs: isFast ? 10 * MINUTE : HOUR
     }
   })

@@ -23,11 +23,11 @@ export interface PlannedStage extends Omit<Stage, 'sharePpm'> {
   /** Canary and baseline nodes report if their rank is below these cutoffs. */
   readonly canaryCutoff: U64
   readonly baselineCutoff: U64
-  /** Reporter counts and cutoffs once a hold has doubled the sample. */
-  readonly maxCanariesOnHold: number
-  readonly maxBaselineOnHold: number
-  readonly canaryCutoffOnHold: U64
-  readonly baselineCutoffOnHold: U64
+  /** Reporter counts and cutoffs once a block has doubled the sample. */
+  readonly maxCanariesWhenBlocked: number
+  readonly maxBaselineWhenBlocked: number
+  readonly canaryCutoffWhenBlocked: U64
+  readonly baselineCutoffWhenBlocked: U64
 }
 
 /** The stages of a release. Every node derives the same ones from the signed plan. */
@@ -91,12 +91,12 @@ export function planStages(policy: Policy): StagePlan {
       reachPpm,
       canaryCutoff: hasStages ? reporterCutoff(stage.maxCanaries, nodes, widthPpm) : rankSpace,
       baselineCutoff: reporterCutoff(stage.maxBaseline, nodes, PPM - reachPpm),
-      maxCanariesOnHold: hasStages ? factor * stage.maxCanaries : smallReportersMax,
-      maxBaselineOnHold: factor * stage.maxBaseline,
-      canaryCutoffOnHold: hasStages
+      maxCanariesWhenBlocked: hasStages ? factor * stage.maxCanaries : smallReportersMax,
+      maxBaselineWhenBlocked: factor * stage.maxBaseline,
+      canaryCutoffWhenBlocked: hasStages
         ? reporterCutoff(factor * stage.maxCanaries, nodes, widthPpm)
         : rankSpace,
-      baselineCutoffOnHold: reporterCutoff(factor * stage.maxBaseline, nodes, PPM - reachPpm)
+      baselineCutoffWhenBlocked: reporterCutoff(factor * stage.maxBaseline, nodes, PPM - reachPpm)
     }
   })
   return { hasStages, nodes, list, ends }

@@ -51,7 +51,7 @@ export interface Install {
  */
 export type RolloutStanding = 'open' | 'blocked' | 'needs-result' | 'idle' | 'closed'
 
-export type Wait =
+export type SwitchRefusal =
   | NonNullable<Install['awaits']>
   | 'group'
   | 'rollout'
@@ -61,10 +61,10 @@ export type Wait =
 
 export type Ruling =
   | { readonly ground: Ground; readonly awaits: null }
-  | { readonly ground: null; readonly awaits: Wait }
+  | { readonly ground: null; readonly awaits: SwitchRefusal }
 
 const allow = (ground: Ground): Ruling => ({ ground, awaits: null })
-const refuse = (awaits: Wait): Ruling => ({ ground: null, awaits })
+const refuse = (awaits: SwitchRefusal): Ruling => ({ ground: null, awaits })
 
 /** Returns the ground on which this node may make the switch now, or else what prevents it. */
 export function findGround(next: WayBack | Install): Ruling {

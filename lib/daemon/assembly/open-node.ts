@@ -20,7 +20,7 @@ import {
   compareOrder,
   compareToInstalled
 } from '../../core/trust/state/release-order.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import { VERSION } from '../../core/base/package-version.ts'
@@ -273,7 +273,7 @@ function followWithdrawals(
 ): () => void {
   const bodyOf = (name: unknown) =>
     typeof name === 'string'
-      ? findHeldRelease(authority.trustState, fromZ32(name))?.body
+      ? findStoredRelease(authority.trustState, fromZ32(name))?.body
       : undefined
   return node.onEvent((event, { release }) => {
     if (event !== 'halted') return
@@ -428,7 +428,7 @@ function releaseFacts(
   { authority }: DaemonContext,
   name: string
 ): (ReleaseFacts & Artifact) | null {
-  const known = findHeldRelease(authority.trustState, fromZ32(name))
+  const known = findStoredRelease(authority.trustState, fromZ32(name))
   const found = findArtifact(known?.body.artifacts ?? [], platform)
   if (known === null || found === null) return null
   const { kind, policy, channel } = known.body

@@ -8,7 +8,7 @@ import type { Clock, Disk } from '../../core/base/ports.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -105,7 +105,7 @@ export class ReleaseNotices {
     )
     const name = runs()
     if (name === null) return releases.slice(0, 1)
-    const running = findHeldRelease(trustState, fromZ32(name))
+    const running = findStoredRelease(trustState, fromZ32(name))
     if (running !== null && running.body.channel !== channel) return releases.slice(0, 1)
     return releases
       .filter(({ body }) => running === null || compareOrder(body, running.body) > 0)

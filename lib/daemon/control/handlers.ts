@@ -10,7 +10,7 @@ import { formatTime } from '../../host/system/date-time.ts'
 import { toHex } from '../../core/base/bytes.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { admittedReleases, compareToInstalled } from '../../core/trust/state/release-order.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import type { StatusView, WhyView } from '../node/views/views.ts'
 import type { Node } from '../node/node.ts'
@@ -117,7 +117,7 @@ function findNewerRelease(
   const [newest] = admittedReleases(trustState, channel)
   if (newest === undefined) return null
   if (running === null) return newest.id
-  const own = findHeldRelease(trustState, fromZ32(running.release))?.body
+  const own = findStoredRelease(trustState, fromZ32(running.release))?.body
   return compareToInstalled(newest.body, own ?? { ...running, channel }) > 0 ? newest.id : null
 }
 

@@ -8,13 +8,13 @@ import { isPreparingHandover } from '../../core/cutover/edges/pre-install-check.
 import { isHealthyTrial } from '../../core/cutover/edges/rollback-requests.ts'
 import { keepsGoingDownInTrial } from '../../core/cutover/edges/unclean-stops.ts'
 import type { Event } from '../../core/cutover/events.ts'
-import { heldReason } from '../../core/cutover/guard/member-failure.ts'
+import { pendingReason } from '../../core/cutover/guard/member-failure.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import type { RolloutAction, Decision } from '../../core/rollout/state/decision.ts'
 import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { compareOrder, compareToInstalled } from '../../core/trust/state/release-order.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import { refusals, resumeNumber } from '../../core/trust/queries/release-permission.ts'
 import { isQuarantined, liftedByResume, liftedOnce } from '../../core/cutover/quarantine.ts'
@@ -164,10 +164,11 @@ function trialEvents(
 ): readonly Event[] {
   // A node in a trial is busy, so its action is to wait.
   const needsFix =
-    keepsGoingDownInTrial(state) || (heldReason(state) !== null && state.group?.needsFix === true)
+    keepsGoingDownInTrial(state) ||
+    (pendingReason(state) !== null && state.group?.needsFix === true)
   if (!about || state.pointer === null || !(needsFix || isHealthyTrial(state))) return []
   const running = state.pointer.release
-  const [next, current] = [about, fromZ32(running)].map((id) => findHeldRelease(trustState, id))
+  const [next, current] = [about, fromZ32(running)].map((id) => findStoredRelease(trustState, id))
   if (!next || !current || halted.some((id) => equal(id, about))) return []
   const isStopped = halted.some((id) => toZ32(id) === running)
   // The release in service replaces a stopped one that has no usable previous version.
@@ -231,7 +232,7 @@ function supersededReleases(trustState: TrustState): ReadonlySet<string> {
   // A release that has lost its quorum can still be named.
   for (const { body } of trustState.releases) {
     const ended = body.supersedes ?? body.fixes
-    const known = ended === null ? null : findHeldRelease(trustState, ended)
+    const known = ended === null ? null : findStoredRelease(trustState, ended)
     if (known !== null && compareOrder(body, known.body) > 0) names.add(toZ32(known.id))
   }
   return names
@@ -283,7 +284,7 @@ function fetchEvents(
   const { op, pointer } = state
   if (pointer?.release === release || op?.release === release) return []
   if (op !== null && op.state !== 'stuck' && !isBeforeHandover(state)) return []
-  const known = findHeldRelease(trustState, fromZ32(release))
+  const known = findStoredRelease(trustState, fromZ32(release))
   if (known === null) return []
   const events: Event[] = []
   // The plan grants one retry after a first failure.

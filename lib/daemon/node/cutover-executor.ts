@@ -14,7 +14,7 @@ import { beginsOverlap } from '../../core/cutover/edges/own-files.ts'
 import { step } from '../../core/cutover/state-machine.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
 import { alarmCode, alarmText } from './rollout-events.ts'
@@ -352,7 +352,7 @@ export class CutoverExecutor {
   }
 
   #checkRelease(release: string, isRepeated = false): GuardResult {
-    const known = findHeldRelease(this.#deps.services.authority.trustState, fromZ32(release))
+    const known = findStoredRelease(this.#deps.services.authority.trustState, fromZ32(release))
     const result = known === null ? unknownReleaseResult : this.#deps.checkRelease(known)
     const why = 'why' in result ? result.why : ''
     if (!isRepeated || result.tag !== 'confirmed')
@@ -371,7 +371,7 @@ export class CutoverExecutor {
   }
 
   #find(name: string) {
-    const known = findHeldRelease(this.#deps.services.authority.trustState, fromZ32(name))
+    const known = findStoredRelease(this.#deps.services.authority.trustState, fromZ32(name))
     const artifact = known === null ? null : this.#platformArtifact(known)
     return known === null || artifact === null ? null : { known, artifact }
   }

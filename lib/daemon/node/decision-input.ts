@@ -148,7 +148,7 @@ function networkFacts(
   return {
     peers: peers.length,
     nameOf: (key) => gossip.status?.table.nameOf(key) ?? null,
-    holdOf: (key) => gossip.status?.table.holdOf(key) ?? null,
+    blockReasonOf: (key) => gossip.status?.table.blockReasonOf(key) ?? null,
     suspendersOf: (release) => gossip.status?.table.suspendersOf(release) ?? [],
     versionOf: (key) => gossip.status?.table.versionOf(key) ?? null,
     responsibilities: () => gossip.status?.table.responsibilities(),

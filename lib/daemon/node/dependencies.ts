@@ -140,7 +140,7 @@ export interface NodeDeps {
         readonly table: Pick<
           StatusTable,
           | 'nameOf'
-          | 'holdOf'
+          | 'blockReasonOf'
           | 'suspendersOf'
           | 'versionOf'
           | 'list'

@@ -13,7 +13,7 @@ import {
 } from '../../core/records/authority/data-format.ts'
 import type { Pair } from '../../core/records/current-pointer.ts'
 import type { NodeFacts } from '../../core/rollout/state/input.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareToInstalled } from '../../core/trust/state/release-order.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
@@ -134,6 +134,6 @@ export class InstalledFormats {
   }
 
   #find(release: string): KnownRelease | null {
-    return findHeldRelease(this.#services.authority.trustState, fromZ32(release))
+    return findStoredRelease(this.#services.authority.trustState, fromZ32(release))
   }
 }

@@ -22,7 +22,7 @@ import { releasesToSeed } from '../../core/rollout/outcome/in-service.ts'
 import { connectReplica, openReplica } from '../../net/replica/replication.ts'
 import { toHex } from '../../core/base/bytes.ts'
 import { coresOf } from '../../core/records/authority/platforms.ts'
-import { byChannel, heldReleases } from '../../core/trust/state/derive-state.ts'
+import { byChannel, storedReleases } from '../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 
 /** Number of releases per channel that a seeder stores in full, besides the one in service. */
@@ -189,7 +189,7 @@ async function coresToKeep(
   const kept = new Set(releasesToSeed(trustState, releasesPerChannel))
   const complete = new Map<string, number>()
   // Releases that lost their quorum come last, since they may regain it.
-  const lapsed = heldReleases(trustState).filter(({ id }) => {
+  const lapsed = storedReleases(trustState).filter(({ id }) => {
     const { settled, status } = trustState.held.get(toHex(id)) ?? {}
     return settled === true && status?.tag === 'pending'
   })

@@ -1,7 +1,7 @@
 /** The checks of `ota.json` that cannot run on this node, for its status and its failure reports. */
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import { analysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
@@ -17,7 +17,7 @@ export function checksFault(
 ): Pick<NodeFaults, 'brokenChecks' | 'peerTest'> {
   if (running === null) return {}
   const lasting = traffic.faults.of(running).filter(({ isLasting }) => isLasting)
-  const policy = lasting.length > 0 && findHeldRelease(trustState, fromZ32(running))?.body.policy
+  const policy = lasting.length > 0 && findStoredRelease(trustState, fromZ32(running))?.body.policy
   const planned = policy ? analysisSettings(policy).metrics.map(({ name }) => name) : []
   const faults = lasting.filter(({ name, isCompared }) => isCompared || planned.includes(name))
   const readings = [...new Set(faults.map(({ cause }) => cause))].map((cause) => ({

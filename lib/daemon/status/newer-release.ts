@@ -1,4 +1,4 @@
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { Authority } from '../../core/authority/authority.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
@@ -25,7 +25,7 @@ export function findNewerFleetRelease(
   channel: string
 ): BehindView | null {
   const claim = gossip.behind()
-  const known = claim === null ? null : findHeldRelease(authority.trustState, claim.release)
+  const known = claim === null ? null : findStoredRelease(authority.trustState, claim.release)
   // Peers go by the channel of the running release, which the node may have left.
   if (claim === null || known?.body.channel !== channel) return null
   // A claim outlasts the abort of its release.

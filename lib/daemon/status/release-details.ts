@@ -5,7 +5,7 @@ import { equal } from '../../core/base/bytes.ts'
 import { orNull } from '../../core/base/errors.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { comparableSettings } from '../../core/records/ota-json/params.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import { readOtaJson } from '../../host/deploy/spec/runspec.ts'
@@ -49,7 +49,7 @@ export async function readReleaseDetails(
   since: string | null
 ): Promise<ReleaseDetails | null> {
   const { disk, trustState, treeOf } = deps
-  const known = findHeldRelease(trustState, fromZ32(release))
+  const known = findStoredRelease(trustState, fromZ32(release))
   if (known === null) return null
   const members = trustState.trust?.body.roles.flatMap((role) => role.members) ?? []
   const isUnpacked = (await disk.stat(treeOf(release))) !== null
@@ -80,7 +80,7 @@ async function compare(
   ]
   const settingsOf = async (name: string): Promise<object> =>
     comparableSettings(await readOtaJson(disk, treeOf(name)))
-  const label = findHeldRelease(trustState, fromZ32(since))?.body.label ?? ''
+  const label = findStoredRelease(trustState, fromZ32(since))?.body.label ?? ''
   return {
     since: { release: since, label },
     counts: { added: added.length, removed: removed.length, changed: changed.length },

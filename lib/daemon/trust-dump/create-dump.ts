@@ -32,7 +32,7 @@ import type {
   FreshnessState
 } from './types.ts'
 import type { FeedView } from '../../net/feed/signer-feeds/feed-set.ts'
-import { heldReleases } from '../../core/trust/state/derive-state.ts'
+import { storedReleases } from '../../core/trust/state/derive-state.ts'
 import { entriesOf, isMerged } from '../../core/trust/merged-revokes.ts'
 
 interface DumpInput {
@@ -125,7 +125,7 @@ function dumpRole({ role, threshold, members }: Role): DumpedTrust['roles'][numb
 }
 
 function dumpHeights({ trustState, height }: DumpInput): TrustDump['heights'] {
-  const channels = new Set(heldReleases(trustState).map(({ body }) => body.channel))
+  const channels = new Set(storedReleases(trustState).map(({ body }) => body.channel))
   return [...channels].toSorted().flatMap((channel) => {
     const highest = height(channel)
     return highest === null ? [] : [{ channel, ...highest }]
@@ -214,7 +214,7 @@ function dumpControls(trustState: TrustState): readonly ControlState[] {
 /** Lists the floors that exclude at least one known release. */
 function dumpFloors(trustState: TrustState): TrustDump['floors'] {
   const floors = new Map<string, TrustDump['floors'][number]>()
-  for (const { id } of heldReleases(trustState)) {
+  for (const { id } of storedReleases(trustState)) {
     const { floor } = refusals(trustState, id)
     if (floor === null) continue
     const { by, release } = floor

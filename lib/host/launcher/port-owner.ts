@@ -60,10 +60,10 @@ export function findHolder(
   listeners: readonly TcpListener[],
   { descendants, all }: OwnProcesses
 ): 'app' | 'instance' | 'forwarder' | 'unknown' {
-  const mayHold = (pid: number): boolean => holds(pid, listeners) !== false
-  if (descendants.some(mayHold)) return 'app'
+  const canBlock = (pid: number): boolean => holds(pid, listeners) !== false
+  if (descendants.some(canBlock)) return 'app'
   const own = all()
-  if ([...own].some(mayHold)) return 'app'
+  if ([...own].some(canBlock)) return 'app'
   const others = listPids().filter((pid) => !own.has(pid))
   const programs = new Set([...own].flatMap((pid) => identify(pid) ?? []))
   const isInstance = (pid: number): boolean =>

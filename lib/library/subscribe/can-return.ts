@@ -5,7 +5,7 @@ import {
   type DataFormat
 } from '../../core/records/authority/data-format.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 
@@ -13,7 +13,7 @@ import { fromZ32 } from '../../core/trust/z32.ts'
 export function canReturn(trustState: TrustState, from: string, target: string | null): boolean {
   const isBelowFloor = target !== null && refusals(trustState, fromZ32(target)).floor !== null
   const formatOf = (id: string | null): DataFormat | null => {
-    const known = id === null ? null : findHeldRelease(trustState, fromZ32(id))
+    const known = id === null ? null : findStoredRelease(trustState, fromZ32(id))
     return known && dataFormatOf(known.body)
   }
   const isBarred = isBelowFloor || preventsReturn(formatOf(from), formatOf(target))

@@ -4,7 +4,7 @@ import { findLostGround } from '../../core/rollout/decide/turn.ts'
 import type { ConditionId, Decision } from '../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../core/rollout/state/input.ts'
 import { permission } from '../../core/trust/queries/release-permission.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 
 export interface Decided {
@@ -15,7 +15,7 @@ export interface Decided {
 /** Whether the fleet or the signers stopped a release, or its signatures are no longer valid. */
 export function isWithdrawn({ input, decision }: Decided, release: string): boolean {
   const id = fromZ32(release)
-  const known = findHeldRelease(input.trustState, id)
+  const known = findStoredRelease(input.trustState, id)
   if (known === null) return true
   const { have, need } = permission(input.trustState, known)
   return have < need || decision.halted.some((other) => equal(other, id))

@@ -13,7 +13,7 @@ import { selectArtifact } from '../../core/rollout/eligibility/eligibility.ts'
 import { isRollbackRelease, rolledBackBy } from '../../core/rollout/plan/rollback-release.ts'
 import { includesId } from '../../core/rollout/state/input.ts'
 import { floors, refusals } from '../../core/trust/queries/release-permission.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases, compareToInstalled } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -47,7 +47,7 @@ export function newerReleases(
   { input: { trustState, self, node }, decision }: Decided,
   running: Bytes | null
 ): Record<'newer' | 'pending', readonly KnownRelease[]> {
-  const installed = running && findHeldRelease(trustState, running)
+  const installed = running && findStoredRelease(trustState, running)
   const newer = admittedReleases(trustState, self.channel).filter(
     ({ body }) => installed === null || compareToInstalled(body, installed.body) > 0
   )
@@ -74,7 +74,7 @@ export function returnsTo(
   known: KnownRelease,
   { id, label }: Installed
 ): boolean {
-  const own = id && findHeldRelease(trustState, id)?.body
+  const own = id && findStoredRelease(trustState, id)?.body
   // An older release stands in for a bundled version that has not been published.
   if (!own || (label !== undefined && label !== own.label)) return false
   const isSame = treesKey(own.artifacts) === treesKey(known.body.artifacts)
@@ -90,7 +90,7 @@ function whyRequired(
   // A first install is no update.
   if (id === null && label === undefined) return undefined
   const isBelowFloor =
-    id !== null && findHeldRelease(trustState, id) !== null
+    id !== null && findStoredRelease(trustState, id) !== null
       ? refusals(trustState, id).floor !== null
       : floors(trustState, self.channel).some(({ release: { body } }) =>
           isOlderRelease({ label: label ?? '', channel: self.channel }, body.label)

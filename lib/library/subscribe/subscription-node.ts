@@ -7,7 +7,7 @@ import type { VoteChoice } from '../../core/rollout/approval/votes.ts'
 import type { DecideInput, EraFacts } from '../../core/rollout/state/input.ts'
 import { mapRolloutTimes, type Run } from '../../core/rollout/state/memory.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { admittedReleases, compareToInstalled } from '../../core/trust/state/release-order.ts'
 import { toZ32, fromZ32 } from '../../core/trust/z32.ts'
 import { resumeNumber, permission, refusals } from '../../core/trust/queries/release-permission.ts'
@@ -223,7 +223,7 @@ export class SubscriptionNode extends Resource {
     const { trustState } = this.components.authority
     const resume = release === null ? 0 : resumeNumber(trustState, fromZ32(release))
     const [next, current] = [release, this.runs()].map((id) =>
-      id === null ? null : findHeldRelease(trustState, fromZ32(id))
+      id === null ? null : findStoredRelease(trustState, fromZ32(id))
     )
     const isNewer =
       next != null && current != null && compareToInstalled(next.body, current.body) > 0

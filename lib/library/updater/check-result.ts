@@ -1,7 +1,7 @@
 import { equal } from '../../core/base/bytes.ts'
 import type { Condition } from '../../core/rollout/state/decision.ts'
 import { includesId } from '../../core/rollout/state/input.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { lacksReporters } from '../subscribe/missing-reporters.ts'
 import { newerReleases } from '../subscribe/notices.ts'
@@ -26,7 +26,7 @@ function plainReason({ id, kind, text }: Condition): string {
 export function toCheckResult({ input, decision }: Reconciled): CheckResult {
   const { trustState, self, node } = input
   const { act, about, halted } = decision
-  const running = node.running && findHeldRelease(trustState, node.running)
+  const running = node.running && findStoredRelease(trustState, node.running)
   const admitted = admittedReleases(trustState, self.channel)
   // An older release replaces a stopped one if no previous version is left.
   const due = act.tag === 'upgrade' ? admitted.find(({ id }) => equal(id, act.release)) : undefined

@@ -8,7 +8,7 @@ import * as json from '../../core/records/json-format.ts'
 import { includesId, type DecideInput, type SelfFacts } from '../../core/rollout/state/input.ts'
 import { rolloutMemoryFormat } from '../../core/rollout/state/memory-format.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import { isOtaError } from '../../core/base/errors.ts'
 import {
@@ -211,7 +211,7 @@ export class Session extends Resource implements OnlineSession {
 
   #hasSameFiles({ current }: UpdaterState, release: string): boolean {
     const { trustState } = this.#node.components.authority
-    const known = findHeldRelease(trustState, fromZ32(release))
+    const known = findStoredRelease(trustState, fromZ32(release))
     const id = current?.id ?? this.#bundled.release(this.#node.releases())
     const label = current?.label ?? this.#deps.options.version
     return known !== null && id !== null && returnsTo(trustState, known, { id: fromZ32(id), label })

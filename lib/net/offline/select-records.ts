@@ -7,7 +7,7 @@ import type { BundleStorage } from './bundle-storage.ts'
 import { isVerdict } from '../../core/evidence/durable-records.ts'
 import type { CoreRef } from '../../core/records/authority/release.ts'
 import { artifactsFor, coresOf } from '../../core/records/authority/platforms.ts'
-import { heldReleases } from '../../core/trust/state/derive-state.ts'
+import { storedReleases } from '../../core/trust/state/derive-state.ts'
 
 /** First byte of encoded evidence. The pool also persists other kinds of record. */
 const evidenceByte = 0x01
@@ -46,7 +46,9 @@ export function selectEvidence({ pool }: Pick<BundleStorage, 'pool'>): readonly 
 function excludedReleases(trustState: TrustState, { id, body }: KnownRelease): ReadonlySet<string> {
   const isOlder = (other: KnownRelease): boolean =>
     other.body.channel === body.channel && compareOrder(other.body, body) < 0
-  const others = heldReleases(trustState).filter((other) => !equal(other.id, id) && !isOlder(other))
+  const others = storedReleases(trustState).filter(
+    (other) => !equal(other.id, id) && !isOlder(other)
+  )
   return new Set(others.map((other) => toHex(other.id)))
 }
 

@@ -9,7 +9,7 @@ const agreementMs = MINUTE
 /** Time for a peer to deliver the newer trust it reports. Bounded, since the report is unsigned. */
 const disputedMs = 2 * MINUTE
 
-export interface Observation {
+export interface PeerFacts {
   /** Connected peers, with the trust version each reports. */
   readonly peers: readonly { readonly trustVersion: number }[]
   readonly isInstalled: boolean
@@ -34,7 +34,7 @@ export class FirstInstallCheck {
   /** Time left until the check passes: 0 if it does now, null if waiting is not enough. */
   leftMs(
     trustState: TrustState,
-    { peers, isInstalled }: Observation,
+    { peers, isInstalled }: PeerFacts,
     steadyMs: number
   ): number | null {
     const { trust, checkpoint, fork } = trustState

@@ -10,7 +10,7 @@ import * as json from '../../core/records/json-format.ts'
 import { readingScale as scale, scaleReading } from '../../core/rollout/plan/metric-reading.ts'
 
 /** One metric value reported by the app. */
-export interface Reading {
+export interface MetricValue {
   /** The z32 id of the reporting release. */
   readonly release: string
   readonly name: string
@@ -18,7 +18,7 @@ export interface Reading {
 }
 
 /** The aggregated readings of one metric within a span. */
-interface Tally {
+interface MetricSpan {
   readonly sketch: Sketch
   /** Sum of the readings, in thousandths; for rates. */
   sum: number
@@ -27,7 +27,7 @@ interface Tally {
 interface Span {
   readonly fromMs: number
   readonly release: string
-  readonly tallies: Map<string, Tally>
+  readonly tallies: Map<string, MetricSpan>
 }
 
 /** Enough for a day of hourly spans plus those started by rollouts. */
@@ -69,7 +69,7 @@ export class MetricHistory {
   }
 
   /** Records a reading. Negative or excessively large values are ignored. */
-  add({ release, name, value }: Reading, nowMs: number): void {
+  add({ release, name, value }: MetricValue, nowMs: number): void {
     const scaled = scaleReading(value)
     if (scaled === null) return
     const tally = this.#tally(release, name, nowMs)
@@ -78,13 +78,16 @@ export class MetricHistory {
   }
 
   /** Records many readings: a sketch of their scaled values, and their unscaled sum. */
-  merge({ release, name, sketch, sum }: Omit<Reading, 'value'> & Tally, nowMs: number): void {
+  merge(
+    { release, name, sketch, sum }: Omit<MetricValue, 'value'> & MetricSpan,
+    nowMs: number
+  ): void {
     const tally = this.#tally(release, name, nowMs)
     tally.sketch.merge(sketch)
     tally.sum += Math.round(sum * scale)
   }
 
-  #tally(release: string, name: string, nowMs: number): Tally {
+  #tally(release: string, name: string, nowMs: number): MetricSpan {
     const span = this.#openSpan(release, nowMs)
     const tally = span.tallies.get(name) ?? { sketch: new Sketch(), sum: 0 }
     span.tallies.set(name, tally)
@@ -148,7 +151,7 @@ export class MetricHistory {
   }
 
   #startSpan(fromMs: number, release: string): Span {
-    const span = { fromMs, release, tallies: new Map<string, Tally>() }
+    const span = { fromMs, release, tallies: new Map<string, MetricSpan>() }
     this.#spans = [...this.#spans.slice(1 - spansMax), span]
     return span
   }
@@ -169,8 +172,8 @@ export function countEnrolments({ runs }: RolloutMemory): number {
   return Object.values(runs).reduce((all, { enrolments }) => all + enrolments.length, 0)
 }
 
-function mergeTallies(spans: readonly Span[], name: string): Tally {
-  const all: Tally = { sketch: new Sketch(), sum: 0 }
+function mergeTallies(spans: readonly Span[], name: string): MetricSpan {
+  const all: MetricSpan = { sketch: new Sketch(), sum: 0 }
   for (const { tallies } of spans) {
     const tally = tallies.get(name)
     if (tally === undefined) continue
@@ -185,12 +188,12 @@ function mergeTallies(spans: readonly Span[], name: string): Tally {
  */
 function bucket(
   { kind, bad, denMin }: MetricSpec,
-  before: Tally,
-  after: Tally
+  before: MetricSpan,
+  after: MetricSpan
 ): number | null | undefined {
   const quantile = kind === 'latency' ? 950 : 500
   if (kind !== 'rate') return bucketOf(before.sketch, after.sketch, { quantile, bad, denMin })
-  const rate = ({ sketch, sum }: Tally) => ({ sum, count: sketch.count })
+  const rate = ({ sketch, sum }: MetricSpan) => ({ sum, count: sketch.count })
   return rateBucketOf(rate(before), rate(after), { scale, bad, denMin })
 }
 

@@ -1,7 +1,7 @@
 /** Says what a request is and whom it waits for, and finds the request that a signer names. */
 import { escapeText } from '../../core/base/format-text.ts'
 import { retirementOf } from '../../core/records/authority/control.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { Draft } from '../drafts/request.ts'
@@ -43,7 +43,7 @@ export function subjectOf(trustState: TrustState, { id, body }: Draft): RequestS
   const retired = retirementOf(body.control)?.channel
   if (retired !== undefined) return subject('retire', retired, retired)
   const { action, release } = body.control
-  const known = findHeldRelease(trustState, release)?.body
+  const known = findStoredRelease(trustState, release)?.body
   if (known === undefined) return subject(action, `of ${toShortZ32(release)}`)
   const { label, channel } = known
   return subject(

@@ -9,7 +9,7 @@ import {
 } from '../../core/records/authority/statement.ts'
 import { decodeOffer, encodeOffer } from '../../core/records/frames/signing.ts'
 import type { Answer } from '../../core/records/signer-exchange.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { roleMembers } from '../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -20,7 +20,7 @@ import { outdatedError, whyOutdated } from '../drafts/outdated-draft.ts'
 import { draftFromStatement, isValidEntry, withEntries, type Draft } from '../drafts/request.ts'
 import { isNamedDrawSigner } from '../drafts/sign.ts'
 import { refuseTakenNumber } from '../drafts/taken-number.ts'
-import { eligibleSigners, neededSigners, tally, type Tally } from '../drafts/tally.ts'
+import { eligibleSigners, neededSigners, tally, type SignatureCount } from '../drafts/tally.ts'
 import { refuseStaleKey } from '../private/usable-record.ts'
 
 export interface OpenRequest {
@@ -41,7 +41,7 @@ interface Renewal {
 }
 
 export interface RequestProgress {
-  readonly count: Tally
+  readonly count: SignatureCount
   readonly renewals: readonly Renewal[]
   /** Those whose signature would bring the request closer to being complete. */
   readonly needed: readonly Member[]
@@ -64,7 +64,7 @@ export function decodeOpenRequest(bytes: Bytes): OpenRequest {
 /** Leaves out the renewals that do not verify. */
 export function carryoverOf(trustState: TrustState, request: OpenRequest): TrustCarryover {
   const answers = request.renewals.flatMap(({ statement, entry }) => {
-    const release = findHeldRelease(trustState, statement)
+    const release = findStoredRelease(trustState, statement)
     return release !== null && isValidEntry(release.statement, entry) ? [{ release, entry }] : []
   })
   return { dropped: request.dropped, answers }
@@ -142,7 +142,7 @@ export function requireOpen(trustState: TrustState, draft: Draft, askedUnder: By
   refuseStaleKey(trustState, draft)
 }
 
-function tallyOf(trustState: TrustState, draft: Draft, entries: readonly Entry[]): Tally {
+function tallyOf(trustState: TrustState, draft: Draft, entries: readonly Entry[]): SignatureCount {
   const trustId = referencedTrustId(draft)
   const named = trustState.trusts.find(({ id }) => trustId !== null && equal(id, trustId))
   return tally(draft, entries, { trust: currentTrust(trustState).body, named: named?.body ?? null })

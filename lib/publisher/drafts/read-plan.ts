@@ -13,7 +13,7 @@ import { zoneOffset } from '../../host/config/time-zone.ts'
 import { loadNarrowing, resolveReleaseArgument } from '../home/release-argument.ts'
 import { openAuthority } from '../trust-store.ts'
 import { userFileBytesMax } from '../../core/base/limits.ts'
-import { withFirstStage, withLastingHold } from '../../core/records/authority/pace-extension.ts'
+import { withFirstStage, withLastingBlock } from '../../core/records/authority/pace-extension.ts'
 import { HOUR } from '../../core/base/units.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { hasIndependentOperators } from '../../core/trust/state/quorum.ts'
@@ -129,8 +129,8 @@ export function withDefaultPace(trust: Trust | undefined, file: PolicyFile): Pol
 /** An open network has no halts, so a failure must hold a rollout for as long as it takes. */
 export function protectOpenNetwork(
   membership: 'open' | 'enrolled' | undefined,
-  { policy, limitsHold }: PolicyFile
+  { policy, limitsBlock }: PolicyFile
 ): PolicyFile['policy'] {
-  const isNeeded = membership === 'open' && limitsHold !== true
-  return isNeeded ? { ...policy, ext: withLastingHold(policy.ext) } : policy
+  const isNeeded = membership === 'open' && limitsBlock !== true
+  return isNeeded ? { ...policy, ext: withLastingBlock(policy.ext) } : policy
 }

@@ -34,7 +34,7 @@ import {
 } from '../../core/records/authority/in-service-extension.ts'
 import { dataFormatExtension, dataFormatOfRules } from '../../core/records/authority/data-format.ts'
 import { reportersExtension } from '../../core/records/authority/reporters-extension.ts'
-import { findHeldRelease, heldReleases } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease, storedReleases } from '../../core/trust/state/derive-state.ts'
 import { retirementOf, type Retirement } from '../../core/records/authority/control.ts'
 import { withoutRevision } from '../../core/base/version-order.ts'
 
@@ -143,7 +143,7 @@ export function nextNumbers(
 }
 
 export function nextDrawNumber(trustState: TrustState): number {
-  const held = heldReleases(trustState).map(({ body }) => (body.drawNumber ?? -1) + 1)
+  const held = storedReleases(trustState).map(({ body }) => (body.drawNumber ?? -1) + 1)
   return Math.max(0, ...held, ...retirementsOf(trustState).map(({ nextDraw }) => nextDraw))
 }
 
@@ -158,7 +158,7 @@ function highestSeq(
   trustState: TrustState,
   { channel, epoch }: Pick<Release, 'channel' | 'epoch'>
 ): number {
-  return [...heldReleases(trustState).map(({ body }) => body), ...retirementsOf(trustState)]
+  return [...storedReleases(trustState).map(({ body }) => body), ...retirementsOf(trustState)]
     .filter((known) => known.channel === channel && known.epoch === epoch)
     .reduce((highest, { seq }) => Math.max(highest, seq), 0)
 }
@@ -343,7 +343,7 @@ export function refusePreRelease(channel: string, label: string, { isSemver = fa
 
 /** Returns a stored release. Throws `USAGE` if it is unknown. */
 export function requireRelease(trustState: TrustState, id: Bytes): KnownRelease {
-  const release = findHeldRelease(trustState, id)
+  const release = findStoredRelease(trustState, id)
   if (release !== null) return release
   throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
 }

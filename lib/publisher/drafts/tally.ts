@@ -31,7 +31,7 @@ export interface QuorumProgress {
   readonly asked: readonly Member[]
 }
 
-export interface Tally {
+export interface SignatureCount {
   /** All must be met. Empty if the trust is unknown. */
   readonly quorums: readonly QuorumProgress[]
   /** Valid entries of eligible keys, in canonical order. */
@@ -43,7 +43,11 @@ export interface Tally {
 }
 
 /** Counts distinct eligible keys whose signature verifies over the draft. */
-export function tally(draft: Draft, entries: readonly Entry[], options: TallyOptions): Tally {
+export function tally(
+  draft: Draft,
+  entries: readonly Entry[],
+  options: TallyOptions
+): SignatureCount {
   const { trust } = options
   const valid = entries.filter((entry) => isValidEntry(draft.statement, entry))
   const signatures = valid.map(decodeEntry).filter((item) => item !== null)
@@ -78,13 +82,13 @@ function isDropped({ body }: Draft, key: Bytes): boolean {
 }
 
 /** Returns the quorum furthest from its threshold; null if the trust is unknown. */
-export function weakestQuorum({ quorums }: Tally): QuorumProgress | null {
+export function weakestQuorum({ quorums }: SignatureCount): QuorumProgress | null {
   const open = quorums.toSorted((a, b) => a.have - a.need - (b.have - b.need))
   return open[0] ?? null
 }
 
 /** Like `weakestQuorum`, among those that `key` has signed. A rotation has two sets of signers. */
-export function quorumOfSigner(count: Tally, key: Bytes): QuorumProgress | null {
+export function quorumOfSigner(count: SignatureCount, key: Bytes): QuorumProgress | null {
   const quorums = count.quorums.filter(({ signers }) => signers.some((one) => equal(one.key, key)))
   return weakestQuorum(quorums.length > 0 ? { ...count, quorums } : count)
 }
@@ -93,7 +97,7 @@ export function quorumOfSigner(count: Tally, key: Bytes): QuorumProgress | null 
  * Throws `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE`, listing missing signers. `arg` is the request's
  * command-line name.
  */
-export function requireQuorum(draft: Draft, count: Tally, arg: string): void {
+export function requireQuorum(draft: Draft, count: SignatureCount, arg: string): void {
   const quorum = weakestQuorum(count)
   if (quorum === null) {
     throw new OtaError('TRUST_GAP', `${draftName(draft)} refers to an unknown trust`, {
@@ -189,13 +193,13 @@ function labels(members: readonly Member[], separator: string): string {
 }
 
 /** The members whose signature would bring the draft closer to being complete. */
-export function neededSigners(count: Tally): readonly Member[] {
+export function neededSigners(count: SignatureCount): readonly Member[] {
   const open = count.quorums.filter(({ have, need }) => have < need)
   return [...count.drawSigners, ...open.flatMap(({ asked }) => asked)]
 }
 
 /** Says whose signatures complete the draft, as in `2 of ben, cy, di`. Empty if it is complete. */
-export function awaitedSigners({ quorums, drawSigners }: Tally): string {
+export function awaitedSigners({ quorums, drawSigners }: SignatureCount): string {
   const open = quorums
     .map(({ need, have, asked }) => {
       const members = asked.filter((member) => !isAmong(drawSigners, member))

@@ -43,7 +43,7 @@ export function estimateSteps(signed: Policy, known: KnownFleet): readonly Step[
   const { policy, fleet } = forPrograms(signed, known)
   const { hasStages, isIntermittent, isImmediate } = planRules(policy)
   const planned = stepDurationsMs(policy, fleet)
-  const durations = hasStages && !isImmediate ? withHolds(policy, fleet, planned) : planned
+  const durations = hasStages && !isImmediate ? withBlockedTime(policy, fleet, planned) : planned
   const widths = hasStages ? [] : stepWidths(policy, fleet)
   const first = durations.findIndex((ms) => ms > 0)
   const prepareMs = (isFirst: boolean): number => {
@@ -126,9 +126,9 @@ function programResultMs(policy: Policy, readingGapMs: number | null, isFirst: b
 
 /**
  * A stage without measured passes bakes in full. If its reports are too few to show that the next step is
- * safe, it is then held for some more bakes, and the next stage bakes twice as long.
+ * safe, it is then blocked for some more bakes, and the next stage bakes twice as long.
  */
-function withHolds(
+function withBlockedTime(
   policy: Policy,
   fleet: KnownFleet,
   planned: readonly number[]

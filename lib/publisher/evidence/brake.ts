@@ -11,7 +11,7 @@ import {
   withinQuota,
   type QuotaFacts
 } from '../../core/evidence/roles/brake-quota.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { isLifted, resumeNumber } from '../../core/trust/queries/release-permission.ts'
 import type { EvidenceJournalEntry } from './journal.ts'
 import { normalizeNote } from '../../core/base/user-text.ts'
@@ -65,7 +65,7 @@ export function checkBrakeLimits(
     (entry) =>
       entry.kind === 'brake' &&
       entry.epoch === epoch &&
-      findHeldRelease(trustState, entry.release) !== null
+      findStoredRelease(trustState, entry.release) !== null
   )
   const live = brakes.find(
     (entry) =>

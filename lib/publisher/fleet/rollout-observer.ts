@@ -420,7 +420,7 @@ export class RolloutObserver {
       network: {
         peers: gossip?.peers().length ?? 0,
         nameOf: (key) => gossip?.names.nameOf(key) ?? this.nodes.rememberedName(toZ32(key)),
-        holdOf: (key) => gossip?.status.table.holdOf(key) ?? null,
+        blockReasonOf: (key) => gossip?.status.table.blockReasonOf(key) ?? null,
         suspendersOf: (release) => gossip?.status.table.suspendersOf(release) ?? [],
         versionOf: (key) => gossip?.status.table.versionOf(key) ?? null,
         responsibilities: () => gossip?.status.table.responsibilities(),

@@ -7,7 +7,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import { orNull } from '../../core/base/errors.ts'
-import { heldReleases } from '../../core/trust/state/derive-state.ts'
+import { storedReleases } from '../../core/trust/state/derive-state.ts'
 
 export const failureFormat = json.struct({
   /** `failed`: on every node that tried it. */
@@ -26,7 +26,7 @@ export async function forgetOldFailures(
   publisher: PublisherContext,
   trustState: TrustState
 ): Promise<void> {
-  const held = new Set(heldReleases(trustState).map(({ id }) => `${toZ32(id)}.json`))
+  const held = new Set(storedReleases(trustState).map(({ id }) => `${toZ32(id)}.json`))
   for (const name of await publisher.disk.list(failuresFolder(publisher))) {
     if (name.endsWith('.json') && !held.has(name))
       await publisher.disk.remove(`${failuresFolder(publisher)}/${name}`)

@@ -4,7 +4,7 @@ import { OtaError } from '../../core/base/errors.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { findByIdPrefix } from '../../core/trust/find-by-id-prefix.ts'
 import type { NarrowReleases } from '../../core/trust/queries/resolve-release.ts'
-import { heldReleases } from '../../core/trust/state/derive-state.ts'
+import { storedReleases } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder, conflictingReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -42,7 +42,7 @@ export function resolveReleaseArgument(
   const matches = labelled.length > 1 ? narrow(labelled) : labelled
   const [first] = matches
   if (first === undefined) {
-    const ids = heldReleases(trustState).map(({ id }) => id)
+    const ids = storedReleases(trustState).map(({ id }) => id)
     return findByIdPrefix(arg, ids, 'release')
   }
   if (matches.length === 1) return first.id

@@ -17,7 +17,7 @@ import { withPackedBlocks } from '../pack/packed-blocks.ts'
 import { cachedCipher, removeCipher } from '../private/cipher-cache.ts'
 import { releasesToSeed } from '../../core/rollout/outcome/in-service.ts'
 import { coresOf } from '../../core/records/authority/platforms.ts'
-import { heldReleases } from '../../core/trust/state/derive-state.ts'
+import { storedReleases } from '../../core/trust/state/derive-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import { forgetOldFailures } from '../home/failure-records.ts'
 
@@ -173,7 +173,7 @@ export async function pruneOldCores(
   const names = await publisher.disk.list(publisher.paths.packs)
   const cached = new Set(names.map((name) => name.slice(0, name.indexOf('.'))))
   const isUnused = (id: Bytes): boolean => cached.has(toZ32(id)) && !keep.has(toZ32(id))
-  for (const { body } of heldReleases(trustState).filter((one) => !stored.includes(one))) {
+  for (const { body } of storedReleases(trustState).filter((one) => !stored.includes(one))) {
     const { artifacts, source } = body
     for (const core of [...artifacts.flatMap(coresOf), ...(source === null ? [] : [source.core])])
       if (isUnused(core.key)) await removeCipher(publisher, core)
@@ -193,7 +193,7 @@ export async function pruneOldCores(
 
 /** Includes recent releases that lost their quorum, since they may regain it. */
 function keptReleases(trustState: TrustState): readonly KnownRelease[] {
-  const held = heldReleases(trustState).filter(
+  const held = storedReleases(trustState).filter(
     ({ body }) => !trustState.controls.some((control) => retires(control.body, body))
   )
   const channels = [...new Set(held.map(({ body }) => body.channel))]

@@ -25,7 +25,7 @@ import type { PublisherNetworkOptions, PublisherPeer } from '../network/publishe
 import { pruneOldCores } from '../network/release-cores.ts'
 import { buildCores, waitForCopies, type Copies } from '../network/seeding.ts'
 import { withPeer } from '../network/peer-session.ts'
-import { requireQuorum, tally, type Tally } from '../drafts/tally.ts'
+import { requireQuorum, tally, type SignatureCount } from '../drafts/tally.ts'
 import { loadTrusts } from './sign.ts'
 import { openAuthorityFor, requireAuthority, writeJoin } from '../trust-store.ts'
 import { normaliseEntries } from '../../core/records/authority/signature-entries.ts'
@@ -86,7 +86,7 @@ export async function verifyCommit(
   operation: Operation,
   publisher: PublisherContext,
   commit: Commit,
-  count: Tally
+  count: SignatureCount
 ): Promise<Commit> {
   const { draft } = commit
   if (count.idle > 0) {

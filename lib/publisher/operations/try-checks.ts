@@ -5,7 +5,7 @@ import { SECOND } from '../../core/base/units.ts'
 import type { Probe } from '../../core/records/ota-json/probes.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
-import type { Reading } from '../../host/deploy/measure/metric-scraper.ts'
+import type { ScrapeResult } from '../../host/deploy/measure/metric-scraper.ts'
 import type { ScratchNode } from '../../host/deploy/scratch-node.ts'
 import { messageWithErrno } from '../../core/base/format-text.ts'
 
@@ -79,7 +79,7 @@ async function tryReadings({ deployer, slot }: ScratchNode): Promise<readonly Tr
   return readings?.map(readingResult) ?? [checkResult('metrics', false, 'the app is not running')]
 }
 
-function readingResult({ metric, value, failure }: Reading): TriedCheck {
+function readingResult({ metric, value, failure }: ScrapeResult): TriedCheck {
   const check = `metric ${metric.name}`
   if (failure !== null) {
     const hint =
@@ -94,12 +94,12 @@ function readingResult({ metric, value, failure }: Reading): TriedCheck {
   }
 }
 
-function describeUse({ bad, progress }: Reading['metric']): string {
+function describeUse({ bad, progress }: ScrapeResult['metric']): string {
   if (bad === undefined) return 'without "bad", compared only if a plan names it'
   return `bad: ${bad}${progress === undefined ? '' : `, progress: ${progress}`}`
 }
 
-function progressHint(metric: Reading['metric']): string {
+function progressHint(metric: ScrapeResult['metric']): string {
   const mayRise = metric.bad === 'down' && ('gauge' in metric || metric.per === null)
   if (!mayRise || metric.progress !== undefined) return ''
   return '; set "progress": true if it must keep rising, or else false, so that nodes need not guess'

@@ -15,7 +15,7 @@ import { outcomesToName } from '../../core/rollout/outcome/in-service.ts'
 import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import { withQuotas } from '../../core/rollout/plan/presets.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
-import { heldReleases } from '../../core/trust/state/derive-state.ts'
+import { storedReleases } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import {
   admittedReleases,
@@ -182,7 +182,7 @@ function byPriority(trustState: TrustState, a: KnownRelease, b: KnownRelease): n
 function drawRivals(trustState: TrustState, { id, body }: KnownRelease): readonly KnownRelease[] {
   const status = trustState.held.get(toHex(id))?.status
   if (status?.tag !== 'kept' || status.code !== 'DRAW_REUSED') return []
-  return heldReleases(trustState).filter(
+  return storedReleases(trustState).filter(
     (other) => other.body.drawNumber === body.drawNumber && !equal(other.id, id)
   )
 }

@@ -7,7 +7,7 @@ import { inServiceOf } from '../../core/records/authority/in-service-extension.t
 import type { Release } from '../../core/records/authority/release.ts'
 import { convertedSchema, releaseBefore } from '../../core/trust/queries/conversions.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -57,7 +57,7 @@ export function abortWithoutRollback(
 
 function isBelowFloor(trustState: TrustState, release: KnownRelease, added: Floor): boolean {
   if (refusals(trustState, release.id).floor !== null) return true
-  const lowest = added.tag === 'release' ? findHeldRelease(trustState, added.id) : null
+  const lowest = added.tag === 'release' ? findStoredRelease(trustState, added.id) : null
   return lowest !== null && compareOrder(release.body, lowest.body) < 0
 }
 

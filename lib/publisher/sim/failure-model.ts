@@ -77,7 +77,7 @@ export function earlierFailure(a: ScheduledFailure, b: ScheduledFailure): Schedu
 /** Scales a sum of four uniform draws (deviation 0.58) to five buckets, or ten per cent. */
 const noiseBuckets = 8.7
 
-/** Bakes simulated for a held stage before it stalls. */
+/** Bakes simulated for a blocked stage before it stalls. */
 const bakesMax = 4
 
 interface FailureModelOptions {
@@ -85,7 +85,7 @@ interface FailureModelOptions {
   readonly effect: Effect
   readonly requestRate?: number
   readonly shadows?: ShadowFaults | null
-  /** Whether the stage is currently baking or held. */
+  /** Whether the stage is currently baking or blocked. */
   readonly isCurrentStage: (stage: number) => boolean
   /** What the nodes have reported so far. */
   readonly precedent: () => Precedent
@@ -95,7 +95,7 @@ interface FailureModelOptions {
 /**
  * Determines from the seed which nodes fail and when. In each bake a node fails at the base rate,
  * adjusted by the effect if it runs the new version, at a uniform time within the observed window.
- * Failures continue while a stage is held, and a control gets a new draw in each stage.
+ * Failures continue while a stage is blocked, and a control gets a new draw in each stage.
  */
 export class FailureModel {
   readonly #seed: number

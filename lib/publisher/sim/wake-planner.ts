@@ -77,7 +77,7 @@ export class WakePlanner {
   /** Opens a stage and returns its canaries and reporting controls. */
   openStage(stage: number): readonly number[] {
     const { draw, stagePlan } = this.#rollout
-    const cutoff = stagePlan.list[stage - 1]?.baselineCutoffOnHold ?? 0n
+    const cutoff = stagePlan.list[stage - 1]?.baselineCutoffWhenBlocked ?? 0n
     const rankOf = reporterRanks(draw, stage)
     const nodes: number[] = []
     for (let i = 0; i < this.#fleet.size; i++) {
@@ -154,7 +154,7 @@ export class WakePlanner {
       census !== null && census.isPublished && census.interval * HOUR + HOUR > nowMs
     if (this.#inCensus[index] === 1 && !hasReported) return true
     const enrolments = this.#enrolments(agent)
-    // A hold may request a report from this reserve node.
+    // A block may request a report from this reserve node.
     const isReserve = (entry: OwnEnrolment) =>
       entry.reserve === true && !entry.isReporter && entry.stage === run.stage
     if (enrolments.some(isReserve)) return true

@@ -91,9 +91,9 @@ test('reports on another channel are evicted when memory is full', slow, async (
     }
   }
   await report(oldest, 3_000)
-  await fillTo(limits.evidenceHeldBytesMax - MIB)
+  await fillTo(limits.evidenceMemoryBytesMax - MIB)
   t.ok((await report(oldest, 50)) > 0, 'below the limit')
   // The node measures after every 1,024 reports.
-  await fillTo(limits.evidenceHeldBytesMax + 1.5 * MIB)
+  await fillTo(limits.evidenceMemoryBytesMax + 1.5 * MIB)
   t.is(await report(oldest, 50), 0, 'above it')
 })

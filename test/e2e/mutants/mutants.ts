@@ -220,7 +220,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   presence: {
     description: 'a rollout waits for nodes that are gone',
-    edits: [[`${state}/liveness.js`, "liveness === 'left' || liveness === 'vanished'", 'false']],
+    edits: [[`${state}/members.js`, "liveness === 'left' || liveness === 'vanished'", 'false']],
     suits: (history) => history.servers > 1 && inOrder(['leave', 'vanish'], releases)(history)
   }
 }

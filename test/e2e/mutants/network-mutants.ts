@@ -31,7 +31,7 @@ export const networkMutants: Readonly<Record<string, Mutant>> = {
   'open-newcomer': {
     description: 'a new node of an open network ignores the release in service',
     edits: [
-      ['core/rollout/outcome/sources.js', 'isCompletedByMajority(input, facts)', 'false'],
+      ['core/rollout/outcome/sources.js', 'isCompletedByMajority(input, facts) ?', 'false ?'],
       ['core/rollout/outcome/sources.js', '2 * users.length <= running.length', 'true']
     ],
     network: 'open',

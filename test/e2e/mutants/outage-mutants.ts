@@ -20,7 +20,7 @@ const isLongOutage = (step: HardStep): boolean => step.tag === 'no-leader' && st
 export const outageMutants: Readonly<Record<string, Mutant>> = {
   'unready-blamed': {
     description: 'a member on trial goes back at a failed probe, without asking its group',
-    edits: [[`${edges}/held-failure.js`, "row.action !== 'wait'", 'true']],
+    edits: [[`${edges}/pending-failure.js`, "row.action !== 'wait'", 'true']],
     suits: withSteps(isOutage),
     needsCluster: true
   },

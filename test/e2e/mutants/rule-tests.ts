@@ -38,7 +38,7 @@ export const ruleTests: Readonly<Record<keyof Rules, readonly [file: string, tit
     'unit/core/rollout/auto-plan',
     'without traffic, a small plan spends its wait on the first node'
   ],
-  holdsForSigners: [
+  blocksForSigners: [
     'unit/core/rollout/open-hold',
     'a plan that was signed without the extension keeps its time limit'
   ],

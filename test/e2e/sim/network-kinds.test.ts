@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { HOUR } from '../../../lib/core/base/units.ts'
 import { networkRules } from '../../../lib/core/evidence/modes.ts'
-import { withLastingHold } from '../../../lib/core/records/authority/pace-extension.ts'
+import { withLastingBlock } from '../../../lib/core/records/authority/pace-extension.ts'
 import { durationMs } from '../../../lib/core/rollout/plan/duration.ts'
 import { followersDurationMs } from '../../../lib/core/rollout/plan/follower-spread.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
@@ -21,7 +21,7 @@ const crashing = { basePpm: 10_000, effect: crash(100) }
 
 function simulate(nodes: number, options: Partial<SimulationOptions>): SimulationResult {
   const plan = compilePlan('auto', { nodes })
-  const policy = options.membership === 'open' ? { ...plan, ext: withLastingHold(plan.ext) } : plan
+  const policy = options.membership === 'open' ? { ...plan, ext: withLastingBlock(plan.ext) } : plan
   return createSimulation({ seed, nodes, policy, basePpm: 0, ...options }).run()
 }
 

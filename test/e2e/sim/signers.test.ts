@@ -7,7 +7,7 @@ import { declaredReadings } from '../../../lib/core/rollout/analysis/checks/decl
 import { slowestRises } from '../../../lib/core/rollout/analysis/checks/declared/rise-pace.ts'
 import {
   declaredProblem,
-  standstillHold
+  standstillBlock
 } from '../../../lib/core/rollout/analysis/checks/declared/text.ts'
 import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
 import { daemonFormat } from '../../support/core/analysis.ts'
@@ -137,9 +137,9 @@ test('the rollout waits for a rise, says since when, and goes on after a widen',
   const { canary } = fleet
   t.is(await outcome(fleet, 20 * MINUTE), 'stuck 1 0')
   t.ok(canary.text.includes('waiting for metric work to rise (20 min so far)'), canary.text)
-  t.is(standstillHold(canary.analysis!), null)
+  t.is(standstillBlock(canary.analysis!), null)
   t.is(await outcome(fleet, 100 * MINUTE), 'stuck 1 0')
-  t.is(standstillHold(canary.analysis!), 'metric work has yet to rise on the new version')
+  t.is(standstillBlock(canary.analysis!), 'metric work has yet to rise on the new version')
   t.is(
     declaredProblem(canary.analysis!)?.text,
     'metric work has not risen in the 1.7 h since the upgrade'

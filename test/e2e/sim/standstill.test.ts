@@ -6,7 +6,7 @@ import { standstillRows } from '../../../lib/core/rollout/analysis/checks/declar
 import * as json from '../../../lib/core/records/json-format.ts'
 import {
   declaredProblem,
-  standstillHold
+  standstillBlock
 } from '../../../lib/core/rollout/analysis/checks/declared/text.ts'
 import { daemonFormat } from '../../support/core/analysis.ts'
 import {
@@ -134,7 +134,7 @@ async function stateAt(minutes: number, world: World): Promise<string> {
   const fleet = fleetOf(world)
   await fleet.rollOutInQueue(minutes * MINUTE)
   const { analysis } = fleet.canary
-  return `${analysis?.state} ${fleet.upgraded} ${analysis && standstillHold(analysis) ? 'blocks' : 'free'}`
+  return `${analysis?.state} ${fleet.upgraded} ${analysis && standstillBlock(analysis) ? 'blocks' : 'free'}`
 }
 
 const castsNoVote = (): World => voting(() => false)

@@ -8,7 +8,7 @@ import { noop } from '../../../lib/core/base/noop.ts'
 import { readConfig } from '../../../lib/host/config/read-config.ts'
 import { createNodeStore, openDaemonContext } from '../../../lib/daemon/context/context.ts'
 import { fromZ32 } from '../../../lib/core/trust/z32.ts'
-import { findHeldRelease } from '../../../lib/core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../lib/core/trust/state/derive-state.ts'
 import { removeTree } from '../remove-tree.ts'
 import { InProcessSigners, loopback } from './in-process-cli.ts'
 import { runNodeCli } from './node-cli.ts'
@@ -86,7 +86,7 @@ export async function unpackIn(home: string, release: string): Promise<string> {
   const file = join(home, 'ota-node.toml')
   const { config } = await readConfig({ file, named: false, env: {}, flags: {} })
   const context = await openDaemonContext(home, config, noop)
-  const artifact = findHeldRelease(context.authority.trustState, fromZ32(release))?.body
+  const artifact = findStoredRelease(context.authority.trustState, fromZ32(release))?.body
     .artifacts[0]
   if (artifact === undefined) throw new Error(`${home} does not know ${release}`)
   const store = createNodeStore(context)

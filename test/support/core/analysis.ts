@@ -32,7 +32,7 @@ import {
 import type { AnalysisView } from '../../../lib/core/rollout/analysis/types.ts'
 import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
-import { holdOf } from '../../../lib/core/rollout/analysis/checks/list.ts'
+import { blockReasonOf } from '../../../lib/core/rollout/analysis/checks/list.ts'
 import type { Usage } from '../../../lib/core/rollout/analysis/usage.ts'
 
 export const daemonFormat = canaryFormat({ attempt: 'record', id: 'handovers' })
@@ -130,7 +130,7 @@ export class AnalysedNode {
   serve(behaviour: Behaviour, forMs = 2 * 3_600 * SECOND, restarts = true): this {
     const milestone = (): string => {
       const analysis = this.canary.attempt?.analysis
-      return `${analysis?.state} ${typeof (analysis && holdOf(analysis))}`
+      return `${analysis?.state} ${typeof (analysis && blockReasonOf(analysis))}`
     }
     const [first, untilMs] = [milestone(), this.nowMs + forMs]
     while (this.nowMs < untilMs && milestone() === first) this.#step(behaviour)

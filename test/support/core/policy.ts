@@ -60,7 +60,7 @@ export function testPolicy(changes: PolicyChanges = {}): Policy {
       liarBudgetPpm: 10_000,
       operatorCapPpm: 10_000,
       settleMs: MINUTE,
-      openHoldMs: DAY,
+      openBlockMs: DAY,
       windowsOpenMs: 5 * MINUTE,
       failFast: 'auto',
       checkpointsMs: [5 * MINUTE, 15 * MINUTE, HOUR, 4 * HOUR, DAY],

@@ -21,7 +21,7 @@ import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { binomial } from '../../../lib/publisher/sim/traffic-model.ts'
 import { defaultContext as context } from './analysis.ts'
 import { demandOn, type Build, type Traffic } from './client-traffic.ts'
-import { holdOf } from '../../../lib/core/rollout/analysis/checks/list.ts'
+import { blockReasonOf } from '../../../lib/core/rollout/analysis/checks/list.ts'
 
 export interface Switch {
   readonly atMs: number
@@ -60,7 +60,7 @@ export class ServingNode {
   get result(): 'passed' | 'failed' | 'asks' | 'undecided' {
     const analysis = this.canary.attempt?.analysis
     if (analysis === undefined) return 'undecided'
-    if (holdOf(analysis) !== null) return 'asks'
+    if (blockReasonOf(analysis) !== null) return 'asks'
     return hasPassed(analysis) ? 'passed' : analysis.state === 'failed' ? 'failed' : 'undecided'
   }
 

@@ -25,7 +25,7 @@ import {
   type UnreadMetric
 } from '../../../lib/core/rollout/analysis/checks/declared/checks.ts'
 import {
-  standstillHold,
+  standstillBlock,
   worseReadingText
 } from '../../../lib/core/rollout/analysis/checks/declared/text.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
@@ -169,7 +169,7 @@ export class Member {
   get hasSucceeded(): boolean {
     const { analysis } = this
     if (analysis === undefined || this.isWorse) return false
-    return hasPassed(analysis) && standstillHold(analysis) === null
+    return hasPassed(analysis) && standstillBlock(analysis) === null
   }
 
   /** Whether its status lists a worse reading. */

@@ -208,7 +208,7 @@ export class Process {
   readonly status = {
     table: {
       nameOf: () => null,
-      holdOf: () => null,
+      blockReasonOf: () => null,
       suspendersOf: () => [],
       versionOf: (key: Bytes) => (this.#isSilent(key) ? null : VERSION),
       list: () => [],

@@ -13,7 +13,7 @@ import {
 } from '../../../lib/publisher/release/rollout-result.ts'
 import { EvidenceStore } from '../../../lib/net/replica/evidence-store.ts'
 import { trackAuthority } from '../../../lib/net/replica/replication.ts'
-import { findHeldRelease } from '../../../lib/core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../lib/core/trust/state/derive-state.ts'
 import type { Release } from '../../../lib/core/records/authority/release.ts'
 import type { KnownRelease } from '../../../lib/core/trust/state/known-statement.ts'
 import type { KnownStatus } from '../../../lib/net/gossip/status/status-table.ts'
@@ -69,7 +69,7 @@ export class Publisher extends Seeder {
     const statusOf = ({ body }: KnownRelease) =>
       observer.poll().find(({ channel }) => channel === body.channel)
     const poll = async (): Promise<void> => {
-      const release = findHeldRelease(authority.trustState, id)
+      const release = findStoredRelease(authority.trustState, id)
       // Small limits have pruned it, so many releases have replaced it.
       if (release === null) return
       const isEmpty = this.#servers.every(({ app }) => app.pointer === null)
@@ -144,7 +144,7 @@ export function observerOf(
     isSample: false,
     estimatedNodes: 0,
     list: statuses,
-    holdOf: () => null,
+    blockReasonOf: () => null,
     suspendersOf: () => [],
     versionOf: () => VERSION,
     responsibilities: () => undefined

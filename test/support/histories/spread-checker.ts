@@ -6,7 +6,7 @@
 import { SECOND } from '../../../lib/core/base/units.ts'
 import { drawPosition } from '../../../lib/core/evidence/draws.ts'
 import { planStages, stageOf } from '../../../lib/core/evidence/stage-plan.ts'
-import { findHeldRelease } from '../../../lib/core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../lib/core/trust/state/derive-state.ts'
 import { releaseSeed } from '../../../lib/core/trust/state/release-draw.ts'
 import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../../lib/core/trust/z32.ts'
@@ -149,7 +149,7 @@ export function drawnStage(
   key: Uint8Array,
   lag: number
 ): number {
-  const known = findHeldRelease(trustState, fromZ32(name))
+  const known = findStoredRelease(trustState, fromZ32(name))
   if (!isStaged || known === null) return 1
   const u = drawPosition(releaseSeed(known), key)
   return stageOf(planStages(known.body.policy), { u, population: 0, lag }) ?? Infinity

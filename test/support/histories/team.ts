@@ -14,7 +14,7 @@ import {
   withImmediate,
   withPace,
   withVerify,
-  withLastingHold,
+  withLastingBlock,
   withReleaseCommand
 } from '../../../lib/core/records/authority/pace-extension.ts'
 import type { Control } from '../../../lib/core/records/authority/control.ts'
@@ -40,7 +40,7 @@ import {
   asHotfix,
   withoutStages
 } from '../../../lib/core/rollout/plan/immediate-plan.ts'
-import { findHeldRelease } from '../../../lib/core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../lib/core/trust/state/derive-state.ts'
 
 interface TeamWorld {
   readonly network: Network
@@ -158,7 +158,10 @@ export class Team {
   async widenAll(): Promise<void> {
     const release = this.#world.checker.releases.at(-1)!
     await this.openLaptop()
-    const known = findHeldRelease(this.laptop.process!.authority.trustState, fromZ32(release.name))
+    const known = findStoredRelease(
+      this.laptop.process!.authority.trustState,
+      fromZ32(release.name)
+    )
     if (release.seq === 1 || known === null) return
     release.isImmediate = true
     const stage = known.body.policy.plan.stages.length
@@ -355,7 +358,7 @@ export class Team {
     const { isStaged, reliesOnGate = false } = this.#history
     const hasStages = (isStaged || reliesOnGate) && preset === 'auto' && nodes >= 4
     const plan = hasStages ? stagedPlan(nodes, reliesOnGate) : compilePlan(preset, { nodes })
-    const held = checker.isOpen ? withLastingHold(plan.ext) : plan.ext
+    const held = checker.isOpen ? withLastingBlock(plan.ext) : plan.ext
     const policy = { ...plan, ext: migrates ? withReleaseCommand(held) : held }
     const head = this.head()
     const ext = inServiceExtension(outcomesToName(this.#knowledge(home), 'stable'))

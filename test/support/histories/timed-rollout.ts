@@ -4,7 +4,7 @@ import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { planSentence, timeLeftText } from '../../../lib/cli/publish/output/plan.ts'
 import { networkRules } from '../../../lib/core/evidence/modes.ts'
 import {
-  withLastingHold,
+  withLastingBlock,
   withWorkChecks
 } from '../../../lib/core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
@@ -155,7 +155,7 @@ export class TimedWorld extends World {
     const preset = plan === 'hotfix' ? 'urgent' : plan
     const compiled = preset === 'staged' ? drafted : compilePlan(preset, { nodes })
     const policy = plan === 'hotfix' ? asHotfix(compiled) : compiled
-    const ext = network === 'open' && plan !== 'staged' ? withLastingHold(policy.ext) : policy.ext
+    const ext = network === 'open' && plan !== 'staged' ? withLastingBlock(policy.ext) : policy.ext
     return { ...policy, ext: app === 'chain' ? withWorkChecks(ext, true) : ext }
   }
 

@@ -19,10 +19,10 @@ export const longBakePolicy: Policy = {
 /** Plan `small` with timers of a few seconds. */
 export function quickSmallPolicy(
   nodes: number,
-  openHoldMs = defaultPolicy.gate.openHoldMs
+  openBlockMs = defaultPolicy.gate.openBlockMs
 ): Policy {
   const checkpointsMs = [1_000, 2_000, 3_000, 30_000, 60_000]
-  const gate = { ...defaultPolicy.gate, checkpointsMs, settleMs: 1_000, openHoldMs }
+  const gate = { ...defaultPolicy.gate, checkpointsMs, settleMs: 1_000, openBlockMs }
   return smallPolicy(nodes, { ...defaultPolicy, gate })
 }
 

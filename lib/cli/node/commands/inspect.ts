@@ -75,12 +75,12 @@ export async function history(context: CommandContext): Promise<CommandResult> {
 async function loadLabels(home: string): Promise<(release: string | null) => string> {
   const { readHomeAuthority } = await import('../../../net/offline/read-trust-state.ts')
   const { fromZ32 } = await import('../../../core/trust/z32.ts')
-  const { findHeldRelease } = await import('../../../core/trust/state/derive-state.ts')
+  const { findStoredRelease } = await import('../../../core/trust/state/derive-state.ts')
   // The history is still useful without labels.
   const trustState = (await orNull(() => readHomeAuthority(realDisk(), home)))?.trustState ?? null
   return (release) => {
     if (release === null || trustState === null) return ''
-    return findHeldRelease(trustState, fromZ32(release))?.body.label ?? ''
+    return findStoredRelease(trustState, fromZ32(release))?.body.label ?? ''
   }
 }
 

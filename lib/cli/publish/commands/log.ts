@@ -1,6 +1,6 @@
 import { unreachable } from '../../../core/base/assert.ts'
 import { OtaError } from '../../../core/base/errors.ts'
-import type { TrustState, HeldStatement } from '../../../core/trust/state/trust-state.ts'
+import type { TrustState, RetainedStatement } from '../../../core/trust/state/trust-state.ts'
 import type { ParsedStatement } from '../../../core/trust/state/known-statement.ts'
 import { refusals } from '../../../core/trust/queries/release-permission.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -46,11 +46,11 @@ export async function log(context: CommandContext): Promise<CommandResult> {
   return { data: { statements: statements.length, acts: views.length } }
 }
 
-function statementFacts({ parsed, status }: HeldStatement) {
+function statementFacts({ parsed, status }: RetainedStatement) {
   return { id: parsed.known.id, type: parsed.tag, issued: issuedAt(parsed), standing: status.tag }
 }
 
-function statementLine(out: Output, trustState: TrustState, entry: HeldStatement): Line {
+function statementLine(out: Output, trustState: TrustState, entry: RetainedStatement): Line {
   const { id, statement } = entry.parsed.known
   const text = summarise(entry.parsed)
   const data = { ...statementFacts(entry), signatures: statement.entries.length, text }
@@ -107,7 +107,11 @@ function showEvidence(out: Output, view: EvidenceView): CommandResult {
   ])
 }
 
-function showStatement(out: Output, trustState: TrustState, found: HeldStatement): CommandResult {
+function showStatement(
+  out: Output,
+  trustState: TrustState,
+  found: RetainedStatement
+): CommandResult {
   const { id, signers: keys } = found.parsed.known
   const signers = keys.map((key) => signerLabels(trustState, [key])[0] ?? out.id(key))
   const data = { ...statementFacts(found), signers, text: summarise(found.parsed) }
@@ -162,7 +166,7 @@ function summarise(parsed: ParsedStatement): string {
   }
 }
 
-function statusText(trustState: TrustState, { parsed, status }: HeldStatement): string {
+function statusText(trustState: TrustState, { parsed, status }: RetainedStatement): string {
   if (parsed.tag !== 'release') return status.tag
   const { aborted, paused } = refusals(trustState, parsed.known.id)
   if (aborted.length > 0) return 'aborted'

@@ -44,7 +44,7 @@ import { baseTreeFinder } from '../../../publisher/operations/published-trees.ts
 import { AppFolder } from '../../../publisher/suggest/app-folder.ts'
 import { requireAuthority } from '../../../publisher/trust-store.ts'
 import { decodeAnswer } from '../../../core/records/signer-exchange.ts'
-import { heldReleases } from '../../../core/trust/state/derive-state.ts'
+import { storedReleases } from '../../../core/trust/state/derive-state.ts'
 import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
 import { refusePreRelease } from '../../../publisher/drafts/release.ts'
 import type { OwnBuild } from '../../../publisher/review/review.ts'
@@ -169,7 +169,7 @@ async function tryReadRequest(publisher: PublisherContext, path: string): Promis
   const stat = await disk.stat(path)
   if (stat === null && /^[a-z0-9]{8,52}$/.test(path)) {
     const { trustState } = await requireAuthority(publisher)
-    const [named, other] = heldReleases(trustState).filter(({ id }) => toZ32(id).startsWith(path))
+    const [named, other] = storedReleases(trustState).filter(({ id }) => toZ32(id).startsWith(path))
     if (named !== undefined && other === undefined) return draftFromStatement(named.statement)
   }
   if (stat?.type !== 'file' || stat.size > MIB) return null

@@ -38,7 +38,7 @@ import { showReview, type ReviewInput } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { draftData, tallyData } from '../output/tally.ts'
 import { loadTrusts, type LoadedDraft } from '../../../publisher/operations/sign.ts'
-import { heldReleases } from '../../../core/trust/state/derive-state.ts'
+import { storedReleases } from '../../../core/trust/state/derive-state.ts'
 import { once } from '../../../core/base/once.ts'
 import type { SyncedView } from '../synced-view.ts'
 import { noop } from '../../../core/base/noop.ts'
@@ -310,6 +310,6 @@ async function readAnswerArgs({ args }: CommandContext, loaded: LoadedDraft): Pr
     publisher,
     args.slice(1),
     draft,
-    trustState ? heldReleases(trustState) : []
+    trustState ? storedReleases(trustState) : []
   )
 }

@@ -43,7 +43,7 @@ import { planSigning, signJobs, type SigningJob } from '../signing-jobs.ts'
 import { chooseReach } from '../sync-request.ts'
 import { withSyncedView, type SyncedView } from '../synced-view.ts'
 import { findRequests, pinShortId, requireOne, type FoundRequest } from './find-requests.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 
 /** `sign` without an argument. */
 export async function listRequests(context: CommandContext): Promise<CommandResult> {
@@ -153,7 +153,7 @@ async function reviewRequest(
     printSupport(context, (await askFollowers(context, view, { mayDownload: false }))(body.era))
   for (const artifact of reviewed.unbuilt ?? []) await requireReviewable(publisher, artifact)
   const lastId = reviewed.data['last']
-  const last = lastId instanceof Uint8Array ? findHeldRelease(trustState, lastId) : null
+  const last = lastId instanceof Uint8Array ? findStoredRelease(trustState, lastId) : null
   if (
     body.tag === 'release' &&
     last &&

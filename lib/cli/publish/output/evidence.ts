@@ -12,7 +12,7 @@ import type { OutputValue } from '../../shared/output.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
-import { heldReleases } from '../../../core/trust/state/derive-state.ts'
+import { storedReleases } from '../../../core/trust/state/derive-state.ts'
 
 /** Single-key evidence as displayed by `log` and `show`. */
 export interface EvidenceView {
@@ -58,7 +58,7 @@ function toView(
     issued: tsS * SECOND
   }
   const isSubject = ({ id }: KnownRelease) => equal(id.subarray(0, subject.byteLength), subject)
-  const release = heldReleases(trustState).find(isSubject) ?? null
+  const release = storedReleases(trustState).find(isSubject) ?? null
   const releaseId = release?.id ?? null
   const releaseText = release === null ? 'an unknown release' : `release ${toShortZ32(release.id)}`
   switch (body.tag) {

@@ -8,7 +8,7 @@ import type {
   ReportedFailure,
   RouteResult
 } from '../../../core/records/failure-report.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 
@@ -18,7 +18,7 @@ export function failureLines(
   nowMs: number
 ): readonly string[] {
   const { release, atMs, source, message, routes } = failure
-  const known = findHeldRelease(trustState, release)
+  const known = findStoredRelease(trustState, release)
   const name = known === null ? toShortZ32(release) : releaseName(known)
   const age = formatAge(Math.max(0, nowMs - atMs))
   const details = [...formatTable(routes.map(routeRow)), ...detailLines(failure)]

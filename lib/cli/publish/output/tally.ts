@@ -1,6 +1,6 @@
 import type { Bytes } from '../../../core/base/bytes.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
-import { weakestQuorum, type Tally } from '../../../publisher/drafts/tally.ts'
+import { weakestQuorum, type SignatureCount } from '../../../publisher/drafts/tally.ts'
 import type { RequestProgress } from '../../../publisher/cosigning/open-request.ts'
 
 /** A draft's id for `--json`, named after its kind. */
@@ -9,7 +9,7 @@ export function draftData({ body, id }: Draft): { readonly [Tag in Draft['body']
 }
 
 /** Signature counts for `--json`. */
-export function tallyData(draft: Draft, count: Tally) {
+export function tallyData(draft: Draft, count: SignatureCount) {
   const quorum = weakestQuorum(count)
   return {
     ...draftData(draft),

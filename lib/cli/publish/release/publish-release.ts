@@ -60,7 +60,7 @@ import {
 } from '../../../publisher/home/release-argument.ts'
 import { reloadStatements, requireAuthority } from '../../../publisher/trust-store.ts'
 import { type Artifact, treesKey } from '../../../core/records/authority/release.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
@@ -74,7 +74,7 @@ import {
   awaitedSigners,
   neededSigners,
   tally,
-  type Tally
+  type SignatureCount
 } from '../../../publisher/drafts/tally.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
 import { ownsFeed } from '../../../publisher/network/local-feeds.ts'
@@ -269,7 +269,7 @@ async function unblock(
 ): Promise<Selection> {
   const { publisher, authority, peer } = session
   const { id } = selection.draft
-  const release = findHeldRelease(authority.trustState, id)
+  const release = findStoredRelease(authority.trustState, id)
   if (release === null || authority.trustState.held.get(toHex(id))?.settled !== true)
     return selection
   const observer = new RolloutObserver(publisher, authority, peer)
@@ -370,7 +370,7 @@ export function hasSameOrder(
 
 /** Any release of the label counts, since a repeat may have the label of the release that it ends. */
 function isNamed(trustState: TrustState, id: Bytes, name: string): boolean {
-  const body = findHeldRelease(trustState, id)?.body
+  const body = findStoredRelease(trustState, id)?.body
   if (name === body?.label || name === `${body?.channel}/${body?.label}`) return true
   if (labelledReleases(trustState, name).length > 0) return false
   return equal(resolveReleaseArgument(trustState, name), id)
@@ -414,7 +414,7 @@ async function collectSignatures(
   const files =
     pending.request && (await answersBeside(publisher, pending.request, pending.draft, warn))
   const entries = [...pending.draft.statement.entries, ...(files || [])]
-  const count = (): Tally => tally(pending.draft, entries, loaded)
+  const count = (): SignatureCount => tally(pending.draft, entries, loaded)
   const signed = (): Draft => withEntries(pending.draft, count().entries)
   const isNeeded = ({ key }: KeyInfo): boolean =>
     neededSigners(count()).some((member) => equal(member.key, key))
@@ -485,7 +485,7 @@ async function requestSignatures(
   context: CommandContext,
   publisher: PublisherContext,
   pending: PendingRelease,
-  count: Tally
+  count: SignatureCount
 ): Promise<OtaError> {
   const { draft, request } = pending
   const { channel, seq } = releaseOf(draft)

@@ -33,7 +33,7 @@ import {
 } from '../../../core/records/authority/control.ts'
 import { repeatTag } from '../../../core/records/authority/kept-revocations.ts'
 import type { Revoke } from '../../../core/records/authority/revoke.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import {
   revokedClaimsOf,
@@ -235,7 +235,7 @@ async function showRelease(
   // A signer who lacks the trust can tell an open network by the plan.
   const network =
     trust === null
-      ? networkRules({ isOpen: planRules(release.policy).holdsForSigners })
+      ? networkRules({ isOpen: planRules(release.policy).blocksForSigners })
       : trustRules(trust)
   const { reviewKnownFollowers } = await import('../../../publisher/review/follower-review.ts')
   const isFirst = review.previous === null && review.last === null && release.seq === 1
@@ -377,7 +377,7 @@ function controlLines(out: Output, control: Control, input: ReviewInput): string
   }
   const isForAll = action === 'widen' && isImmediate(control)
   const aborted =
-    action === 'abort' && trustState ? findHeldRelease(trustState, control.release) : null
+    action === 'abort' && trustState ? findStoredRelease(trustState, control.release) : null
   const effect = (aborted && abortWithoutRollback(input, aborted, floor)) ?? EFFECTS[action]
   const lines = [
     `${action} of ${releaseText(out, control.release, trustState)}`,
@@ -430,7 +430,7 @@ function revokeLines(out: Output, { invite, slots, ext }: Revoke): string[] {
 
 /** For example, `release cque4cxk "1.2.0" on stable`; only the id if unknown. */
 function releaseText(out: Output, id: Bytes, trustState: TrustState | null): string {
-  const known = trustState === null ? null : findHeldRelease(trustState, id)
+  const known = trustState === null ? null : findStoredRelease(trustState, id)
   if (known === null) return `release ${out.id(id)} (not stored locally)`
   const { channel, epoch, seq, label } = known.body
   const name = label === '' ? '' : ` "${escapeText(label)}"`
@@ -439,7 +439,7 @@ function releaseText(out: Output, id: Bytes, trustState: TrustState | null): str
 
 /** Stages are numbered from 1, both in the statement and in `watch`. */
 function widenLines({ release, stage }: Control, trustState: TrustState | null): string[] {
-  const policy = (trustState === null ? null : findHeldRelease(trustState, release))?.body.policy
+  const policy = (trustState === null ? null : findStoredRelease(trustState, release))?.body.policy
   const share = policy?.plan.stages[stage - 1]?.sharePpm
   if (policy === undefined || share === undefined)
     return [`  to stage ${stage} (plan not stored locally)`]

@@ -2,17 +2,17 @@
 import { unreachable } from '../../base/assert.ts'
 import type { GroupEvent } from '../events.ts'
 import { otherSlot, rollbackDueMs, type StepBuilder } from '../step-builder.ts'
-import { resetStartCount, rollBackHeldTrial } from './held-failure.ts'
+import { resetStartCount, rollBackPendingTrial } from './pending-failure.ts'
 
 export function onGroupEvent(step: StepBuilder, event: GroupEvent): boolean {
   switch (event.tag) {
     case 'group':
       step.set({ group: event.group })
-      if (event.group === null) rollBackHeldTrial(step)
+      if (event.group === null) rollBackPendingTrial(step)
       else resetStartCount(step)
       return true
     case 'roll-back-trial':
-      return rollBackHeldTrial(step)
+      return rollBackPendingTrial(step)
     case 'hasten-rollback':
       return hastenRollback(step)
     case 'route-unready':

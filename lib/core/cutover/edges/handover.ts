@@ -6,7 +6,7 @@ import type { Reason } from '../failure-reasons.ts'
 import type { CutoverState, Op, SlotName } from '../state.ts'
 import { failureReason } from './failure-reason.ts'
 import { isRestartOp, isSettingsHandover } from './operation.ts'
-import { nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
+import { nextSeq, otherSlot, type StepBuilder, slotRunning } from '../step-builder.ts'
 import { isProcessFailure, mayHaveBrokenOld } from '../failure-blame.ts'
 import { testOldVersion } from './suspected-failure.ts'
 
@@ -16,7 +16,7 @@ const loadTimeoutMs = 10_000
 /** The slot for the release that `op` installs. */
 export function newSlot(step: StepBuilder, op: Op): SlotName {
   const { live } = step.state
-  const slot = op.slot ?? slotHolding(step.state, op.release)
+  const slot = op.slot ?? slotRunning(step.state, op.release)
   if (slot !== null) return slot
   // During a trial the new release owns the live slot, even while its process is down.
   return op.from === null || op.state === 'trial' ? live : otherSlot(live)

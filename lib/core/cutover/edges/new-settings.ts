@@ -2,7 +2,7 @@
  * Applies the operator's changed settings: by a handover, or by retrying an app or an upgrade that has failed.
  */
 import type { Event } from '../events.ts'
-import { heldReason } from '../guard/member-failure.ts'
+import { pendingReason } from '../guard/member-failure.ts'
 import { isCrashLoop } from '../restart-backoff.ts'
 import { liftedByClear, localFailures, mayRequestRetry } from '../quarantine.ts'
 import type { CutoverState } from '../state.ts'
@@ -22,7 +22,7 @@ export function mayApplySettings(state: CutoverState, nowMs: number): boolean {
   if (pointer === null || pending !== null || fault !== null) return false
   if (suspended.includes(pointer.release) || rollbackDueMs(state) !== null) return false
   // The settings may be what ends the outage.
-  if (heldReason(state) !== null) return state.group?.needsFix === true
+  if (pendingReason(state) !== null) return state.group?.needsFix === true
   if (op !== null && isHealthyTrial(state)) {
     const isObserving = !op.warm && (op.deadline ?? nowMs) - nowMs <= op.observeMs
     return isObserving || op.from === null || isRestartOp(op)

@@ -3,7 +3,7 @@ import type { Event } from '../events.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { isWorking } from '../version-health.ts'
 import { noteFailureOutput } from './failed-conversion.ts'
-import { endHeldFailure, followInTrial } from './held-failure.ts'
+import { endPendingFailure, followInTrial } from './pending-failure.ts'
 import { endTrialAfterBoot, isSupervising } from './late-failure.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
 import { awaitRecovery, commit } from './trial.ts'
@@ -20,7 +20,7 @@ export function onProcessFinding(
   if (live !== step.state.live || slot?.release !== release) return false
   step.slot(live, { ...slot, finding })
   if (fault !== null) return true
-  endHeldFailure(step)
+  endPendingFailure(step)
   if (finding !== undefined && finding.status !== 'starting') endTrialAfterBoot(step)
   const { op } = step.state
   if (finding === undefined || finding.status === 'starting') {

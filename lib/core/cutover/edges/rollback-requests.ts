@@ -3,7 +3,7 @@ import type { Decision } from '../../blame/blame.ts'
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
 import { mayRollBackByItself } from '../failure-blame.ts'
-import { heldReason } from '../guard/member-failure.ts'
+import { pendingReason } from '../guard/member-failure.ts'
 import { lifted, liftedByResume } from '../quarantine.ts'
 import { findRollbackTarget } from '../rollback-target.ts'
 import type { CutoverState, Op, ScheduledRollback } from '../state.ts'
@@ -12,7 +12,7 @@ import { beginRollback, finishRollback } from './rollback.ts'
 import { onHalted } from './staging.ts'
 import { isBefore, opDefaults } from './operation.ts'
 import { commit, endWarmPeriod } from './trial.ts'
-import { type StepBuilder, slotHolding } from '../step-builder.ts'
+import { type StepBuilder, slotRunning } from '../step-builder.ts'
 import type { Reason } from '../failure-reasons.ts'
 import { forgetFailedRollback } from './failed-rollback.ts'
 import { forgetAttempt, openSuspicion } from './suspected-failure.ts'
@@ -76,7 +76,7 @@ function rejectRelease(step: StepBuilder, release: ReleaseName): void {
   forgetFailedRollback(step)
   if (op?.state === 'back' || op?.state === 'stuck') {
     step.edge('updateOp', { ...op, reason: 'operator', deadline: null })
-    const slot = slotHolding(step.state, release)
+    const slot = slotRunning(step.state, release)
     if (slot !== null) step.end(slot, true)
     return
   }
@@ -147,7 +147,7 @@ export function rollBackCommitted(step: StepBuilder, reason: Reason, row?: Decis
 /** Keeps the installed release, which resolves a stuck op or ends a healthy or held trial. */
 export function keepInstalled(step: StepBuilder): boolean {
   const { op, pointer, live } = step.state
-  if (isHealthyTrial(step.state) || heldReason(step.state) !== null) {
+  if (isHealthyTrial(step.state) || pendingReason(step.state) !== null) {
     if (op?.warm === true) endWarmPeriod(step)
     commit(step)
     return true

@@ -20,10 +20,10 @@ import {
 } from './failed-rollback.ts'
 import { restartPointer } from './handover.ts'
 import { isRestartOp } from './operation.ts'
-import { isUp, nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
+import { isUp, nextSeq, otherSlot, type StepBuilder, slotRunning } from '../step-builder.ts'
 import { MINUTE } from '../../base/units.ts'
 import type { EdgeName } from './edge-numbers.ts'
-import { blameFailure, followsBoot, isProcessFailure, type Observation } from '../failure-blame.ts'
+import { blameFailure, followsBoot, isProcessFailure, type CutoverEvent } from '../failure-blame.ts'
 import { endSpacing, forgetAttempt, suspectRelease, testOldVersion } from './suspected-failure.ts'
 import { isWorking } from '../version-health.ts'
 
@@ -297,7 +297,7 @@ export function finishRollback(step: StepBuilder, slot: SlotName, { isKept = fal
 function markStuck(
   step: StepBuilder,
   edge: EdgeName,
-  seen: Extract<Observation, { op: Op }>
+  seen: Extract<CutoverEvent, { op: Op }>
 ): void {
   const { op } = seen
   const { forbiddenTargets, noRollbackTo, pointer } = step.state
@@ -326,8 +326,8 @@ function markStuck(
 
 /** The slot of the release being rolled back. */
 function outgoingSlot({ state }: Pick<StepBuilder, 'state'>, op: Op): SlotName {
-  const target = op.from && slotHolding(state, op.from.release)
-  return op.slot ?? slotHolding(state, op.release) ?? (target ? otherSlot(target) : state.live)
+  const target = op.from && slotRunning(state, op.from.release)
+  return op.slot ?? slotRunning(state, op.release) ?? (target ? otherSlot(target) : state.live)
 }
 
 function rollbackPointer(step: StepBuilder, op: Op, pair: Pair): Pointer {

@@ -9,7 +9,7 @@ import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from
 import { isBackOnRelease, onStuckOtherSlotEvent, onStuckSlotEvent } from './failed-rollback.ts'
 import { noteFailureOutput } from './failed-conversion.ts'
 import { failureReason } from './failure-reason.ts'
-import { endHeldFailure } from './held-failure.ts'
+import { endPendingFailure } from './pending-failure.ts'
 import { onParamsRollbackEvent } from './params-update.ts'
 import { awaitRecovery, onNewSlotInTrial, onOldSlotInTrial, resumeAfterRepair } from './trial.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
@@ -26,7 +26,7 @@ export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent)
   step.slot(name, updatedSlot(before, event, step.nowMs))
   if (failureReason(event) !== null && !('isPlanned' in event))
     noteFailureOutput(step, before.release, 'loggedConnectionError' in event)
-  endHeldFailure(step)
+  endPendingFailure(step)
   if (name === step.state.live) endTrialForTest(step, event)
   const { op, live } = step.state
   if (isServing(event) && before.release === op?.release) step.set({ lastServed: op.release })

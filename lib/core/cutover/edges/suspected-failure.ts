@@ -31,7 +31,7 @@ import { firstFailureLine, hasFailedBefore, isQuarantined, lifted } from '../qua
 import { recentExits } from '../restart-backoff.ts'
 import { soonMs } from '../run-record.ts'
 import type { CutoverState, FailedAttempt, MachineTest, Op } from '../state.ts'
-import { slotHolding, type StepBuilder } from '../step-builder.ts'
+import { slotRunning, type StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
 import { installedFailureOf, lateFailureOf, oldVersionCheckOf } from '../failure-state.ts'
@@ -68,7 +68,7 @@ export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void 
     signalOf(reason) === 'exit' || reason === 'crash-loop'
       ? observationMs.afterExit
       : observationMs.afterProbe
-  const hasStandby = op.warm && slotHolding(state, op.from?.release ?? '') !== null
+  const hasStandby = op.warm && slotRunning(state, op.from?.release ?? '') !== null
   // Each handover restarts the workers.
   const isOldRestarted = process === 'worker' || !(op.state === 'cutover' || hasStandby)
   step.set({

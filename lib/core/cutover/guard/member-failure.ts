@@ -10,7 +10,7 @@ export function isFailing(status: VersionHealth['status']): boolean {
 }
 
 /** The reason of the trial's held failure, or null. */
-export function heldReason(state: CutoverState): Reason | null {
+export function pendingReason(state: CutoverState): Reason | null {
   const failure = installedFailureOf(state)
   return failure?.kind === 'held' ? failure.reason : null
 }

@@ -55,13 +55,13 @@ export const noOutage: Outage = {
   hearsMajority: false
 }
 
-export interface Observation {
+export interface OutageFacts {
   readonly nowMs: number
   readonly status: VersionHealth['status']
   readonly view: GroupView | null
 }
 
-export function observeOutage(before: Outage, { nowMs, status, view }: Observation): Outage {
+export function observeOutage(before: Outage, { nowMs, status, view }: OutageFacts): Outage {
   const fails = isFailing(status)
   const own = extend(before.own, nowMs, { begins: fails, goesOn: status !== 'working' })
   const past = own === null ? noOutage : before

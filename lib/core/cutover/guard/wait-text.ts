@@ -1,7 +1,7 @@
 /** The words for what the guard waits for, shared by the node and the publisher's list of problems. */
 
 /** As in a status report, where a later version may have added causes and states. */
-interface Wait {
+interface ReportedStopWait {
   readonly cause: string
   readonly members: readonly { readonly key: string; readonly state: string }[]
 }
@@ -30,13 +30,13 @@ export function overrideText(command: 'rollback' | 'restart' | 'apply --now'): s
 }
 
 /** Whether a node waits for its own hooks. The cause is `long-busy` after `hooks.timeout`. */
-export function isBusy(wait: Pick<Wait, 'cause'> | undefined): boolean {
+export function isBusy(wait: Pick<ReportedStopWait, 'cause'> | undefined): boolean {
   return wait?.cause === 'busy' || wait?.cause === 'long-busy'
 }
 
 /** Completes "waiting for". */
 export function describeStopWait(
-  { cause, members }: Wait,
+  { cause, members }: ReportedStopWait,
   nameOf: (key: string) => string
 ): string {
   if (cause === 'unknown-group') return 'a peer that knows the members of its group'

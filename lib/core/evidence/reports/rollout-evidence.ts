@@ -20,7 +20,7 @@ export interface ReportPosition {
   readonly arm: Arm
   readonly stratum: number
   readonly rank: bigint
-  /** Whether a hold has doubled the number of reporters. */
+  /** Whether a block has doubled the number of reporters. */
   readonly reservesActive?: boolean
 }
 
@@ -227,7 +227,7 @@ export class RolloutEvidence {
       arm,
       stratum,
       k: arm === 'canary' ? planned.maxCanaries : planned.maxBaseline,
-      more: arm === 'canary' ? planned.maxCanariesOnHold : planned.maxBaselineOnHold,
+      more: arm === 'canary' ? planned.maxCanariesWhenBlocked : planned.maxBaselineWhenBlocked,
       line: arm === 'canary' ? planned.canaryCutoff : planned.baselineCutoff,
       inBake: checkpointsInBake(this.rollout, planned.bakeMs),
       measuredPassEndsBake: this.rollout.rules.isPaced

@@ -14,9 +14,9 @@ export interface StageSetOptions {
   readonly arm: Arm
   readonly stratum: number
   readonly k: number
-  /** Reporters to store, including those a hold may request beyond the signed `k`. */
+  /** Reporters to store, including those a block may request beyond the signed `k`. */
   readonly more: number
-  /** Nodes at or above this rank report only when a hold requests more reporters. */
+  /** Nodes at or above this rank report only when a block requests more reporters. */
   readonly line: U64
   /** Number of checkpoints evaluated during the bake. */
   readonly inBake: number

@@ -44,11 +44,11 @@ export function withIntermittent(ext: readonly Ext[]): readonly Ext[] {
 }
 
 /** Whether failures in an open network hold the rollout until the signers act. */
-export function hasLastingHold({ ext }: Pick<Policy, 'ext'>): boolean {
+export function hasLastingBlock({ ext }: Pick<Policy, 'ext'>): boolean {
   return hasTag(ext, policyTags.lastingHold)
 }
 
-export function withLastingHold(ext: readonly Ext[]): readonly Ext[] {
+export function withLastingBlock(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.lastingHold)
 }
 

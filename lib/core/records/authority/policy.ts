@@ -110,7 +110,7 @@ const gate = refine(
     liarBudgetPpm: ppm,
     operatorCapPpm: ppm,
     settleMs: ms,
-    openHoldMs: ms,
+    openBlockMs: ms,
     windowsOpenMs: ms,
     failFast: oneOf(['auto', 'off'], INVALID),
     /** Exactly five, rising. */

@@ -48,7 +48,7 @@ import { withPresent } from './survey.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import { isVerificationDue, withVerifyResult, type VerifyResult } from './checks/verify.ts'
 import {
-  holdOf,
+  blockReasonOf,
   beginChecks,
   checks,
   endChecks,
@@ -233,7 +233,7 @@ export function nextWindowMs(analysis: Analysis, settings: AnalysisSettings): nu
   if (isUndecided(analysis)) return settings.windowMs
   if (!isWatching(analysis)) return null
   const isUrgent =
-    holdOf(analysis) !== null ||
+    blockReasonOf(analysis) !== null ||
     analysis.waitedMs !== null ||
     checks.some((check) => check.needsShortWindows?.(analysis, settings))
   return isUrgent ? settings.windowMs : settings.watchWindowMs

@@ -21,7 +21,7 @@ import type { Sample } from './sample.ts'
 import { isBeyondLimit, isClearlyBeyond } from './sequential-test.ts'
 import { minBadRequests, type Signal } from './checks/requests/signal.ts'
 import { signalsFor } from './checks/requests/signals.ts'
-import { holdOf } from './checks/list.ts'
+import { blockReasonOf } from './checks/list.ts'
 import { hasEnoughUsage, type Usage } from './usage.ts'
 import { findingName, type Finding } from './finding.ts'
 
@@ -107,7 +107,7 @@ export function withProof<T extends Measurements>(
   const analysis = attempt?.release === running ? attempt.analysis : null
   const isProven =
     running === proven.previous ||
-    (analysis !== null && hasPassed(analysis) && holdOf(analysis) === null) ||
+    (analysis !== null && hasPassed(analysis) && blockReasonOf(analysis) === null) ||
     isCompleted(running) ||
     (kept?.release === running && isCompleted(kept.previous))
   return isProven ? { ...record, proven: undefined } : record

@@ -12,7 +12,7 @@ import { sumRoutes, userOutcomes, wasBroken } from './routes.ts'
 import type { Sample } from './sample.ts'
 import { minRequests } from '../plan/analysis-settings.ts'
 import type { AnalysisState, AnalysisView, VersionRates } from './types.ts'
-import { holdOf, checks, describeFinding, regressionsOf } from './checks/list.ts'
+import { blockReasonOf, checks, describeFinding, regressionsOf } from './checks/list.ts'
 import { findingName } from './finding.ts'
 import type { QuotedErrors } from '../../records/measurement.ts'
 
@@ -26,7 +26,7 @@ export function analysisView(
   // Readers take `regressed` for a node that rolls back, or cannot.
   const isAsking = asksAboutRegression(analysis)
   const state = isAsking ? 'measuring' : analysis.state
-  const hold = holdOf(analysis)
+  const hold = blockReasonOf(analysis)
   const before = ratesOf(referenceOf(analysis))
   const after = ratesOf(analysis.canary)
   const { describeState, kindOf } = regressionsOf(analysis)
@@ -92,7 +92,7 @@ function stateText(analysis: Analysis, unmeasured: string | null): string {
 
 function passedText(analysis: Analysis): string {
   const { resources, outputs, activity } = analysis
-  if (holdOf(analysis) !== null || analysis.declared?.worse) return 'blocks the rollout'
+  if (blockReasonOf(analysis) !== null || analysis.declared?.worse) return 'blocks the rollout'
   if (analysis.decidedBy === 'accepted' && analysis.watchMs === 0) return 'accepted by the signers'
   if (activity !== null && isIdlenessUndecided(activity)) return 'checking that workers take jobs'
   const isRising = resources?.isRising === true || outputs.some(({ rises }) => rises > 0)

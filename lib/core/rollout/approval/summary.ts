@@ -2,7 +2,7 @@ import { toHex, type Bytes } from '../../base/bytes.ts'
 import { endorserOf } from '../../records/authority/approval-extensions.ts'
 import { checkEndorsement, type AuthorityCheckInput } from './authority-checks.ts'
 import { checkVotes } from './votes.ts'
-import { findHeldRelease } from '../../trust/state/derive-state.ts'
+import { findStoredRelease } from '../../trust/state/derive-state.ts'
 
 /** Approvals other than signatures. Each is null if it does not apply. */
 export interface ApprovalsView {
@@ -30,7 +30,7 @@ export function approvalsView(
 ): ApprovalsView {
   const { pool, trustState } = input
   const hex = toHex(release)
-  const policy = findHeldRelease(trustState, release)?.body.policy
+  const policy = findStoredRelease(trustState, release)?.body.policy
   const { ok, failed, unable } = pool.shadows(hex)
   const shadows = ok + failed + unable === 0 ? null : { ok, failed, unable }
   if (policy === undefined) return { shadows, votes: null, endorsement: null }

@@ -73,7 +73,7 @@ export function checkVotes(
   const text = `${countText(votes)}: ${stateText(state, votes, nowMs)}`
   if (networkRules(pool).trustsReports)
     return state === 'accepted' ? { ok: true, text } : unmet(text)
-  const untilMs = votes.endMs + (state === 'refused' ? gate.openHoldMs : 0)
+  const untilMs = votes.endMs + (state === 'refused' ? gate.openBlockMs : 0)
   if (nowMs > untilMs) return { ok: true, text: `${text}; in an open network a vote only delays` }
   return unmet(`${text}; an open network waits at most ${formatRoughDuration(untilMs - nowMs)}`)
 }
@@ -94,7 +94,7 @@ export function nextVoteChangeMs(
 ): number | null {
   const votes = policy.approvals.votesNeedPpm === 0 ? null : pool.votes(hex)
   if (votes === null) return null
-  const deadlines = [votes.endMs + 1, votes.endMs + policy.gate.openHoldMs + 1]
+  const deadlines = [votes.endMs + 1, votes.endMs + policy.gate.openBlockMs + 1]
   return deadlines.find((atMs) => atMs > nowMs) ?? null
 }
 

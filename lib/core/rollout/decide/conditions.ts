@@ -9,7 +9,7 @@ import { eligibilityConditions } from '../eligibility/eligibility.ts'
 import { withMissingStep } from '../eligibility/intermediate-release.ts'
 import { isOwnDelayOver, evaluateOperatorConditions } from '../eligibility/operator-conditions.ts'
 import { isNewer } from '../outcome/release-queue.ts'
-import { evidenceToHold } from '../stages/holds.ts'
+import { blockingEvidence } from '../stages/blocks.ts'
 import {
   authorityCheckInput,
   stageByWeight,
@@ -222,7 +222,7 @@ function liveConditions(context: RolloutContext, run: Run, turn: Turn): Conditio
   const { ground, awaits } = turn
   const isRefused = ground === null && awaits !== 'claim'
   const hasEvidence = isRefused && facts.rollout.rules.hasStages
-  const evidence = hasEvidence ? evidenceToHold(context, run) : []
+  const evidence = hasEvidence ? blockingEvidence(context, run) : []
   const exposure = isRefused ? exposureWait(context, run) : null
   const waits = [findSuspension(context), ...evidence, exposure].filter((wait) => wait !== null)
   const isStopped = ['pending-halt', 'halted', 'stalled', 'ended'].includes(run.phase)

@@ -97,7 +97,7 @@ function hasWaitedWithoutFailure({ builder, wakeup }: DecisionState, facts: Rele
   if (rollout.rules.isIntermittent && pool.aggregate(hex).held > 0) return false
   const { policy } = rollout
   return wakeup.reached(
-    run.seenMs + expectedDuration(policy).withoutTrafficMs + policy.gate.openHoldMs
+    run.seenMs + expectedDuration(policy).withoutTrafficMs + policy.gate.openBlockMs
   )
 }
 

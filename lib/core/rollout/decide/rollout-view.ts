@@ -17,9 +17,9 @@ import { exposureWait } from '../progress/exposure.ts'
 import { findingWait } from '../progress/findings.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { lostCanaries } from '../stages/halt.ts'
-import { evidenceToHold, missingEvidence } from '../stages/holds.ts'
-import { intermittentHold } from '../stages/intermittent-plan.ts'
-import { awaitsSigners, waysOutOfHold } from '../stages/open-hold.ts'
+import { blockingEvidence, missingEvidence } from '../stages/blocks.ts'
+import { intermittentBlock } from '../stages/intermittent-plan.ts'
+import { awaitsSigners, waysOutOfBlock } from '../stages/open-block.ts'
 import { hasFailedShadows } from '../stages/shadow-phase.ts'
 import { smallPlanWaits } from '../stages/small-plan.ts'
 import { findAwaited, findStall } from '../stages/stall.ts'
@@ -108,7 +108,7 @@ function stageWaits(context: RolloutContext, run: Run): readonly (Wait | null)[]
     context.facts.widenTo <= stage
   return [
     findSuspension(context),
-    ...evidenceToHold(context, run),
+    ...blockingEvidence(context, run),
     findingWait(context),
     ...(isHeld ? missingEvidence(context, run) : []),
     lost.length > 0 ? { kind: 'lost', nodes: namedNodes(context.input, lost) } : null,
@@ -118,11 +118,11 @@ function stageWaits(context: RolloutContext, run: Run): readonly (Wait | null)[]
 
 function signersWait(context: RolloutContext, run: Run): Wait | null {
   const { hasStages, isIntermittent } = rulesOf(context)
-  const isHeld = isIntermittent && isUnderWay(run) && intermittentHold(context).length > 0
+  const isHeld = isIntermittent && isUnderWay(run) && intermittentBlock(context).length > 0
   if (!isHeld && !needsSigners(context, run)) return null
   const queue = hasStages ? null : smallPlanProgress(context, run)
   const isRetried = queue !== null && run.phase === 'filling'
-  return { kind: 'signers', isRetried, ...waysOutOfHold(context, queue) }
+  return { kind: 'signers', isRetried, ...waysOutOfBlock(context, queue) }
 }
 
 function isLastStep(context: RolloutContext, run: Run): boolean {

@@ -21,7 +21,7 @@ import {
 import { exposureOf } from '../progress/exposure.ts'
 import { egressQuestion, suspectedHarm, undoesOutage } from '../progress/findings.ts'
 import { hasClaimedPlace, hasTried, keepsTurn } from '../progress/own-attempt.ts'
-import { evidenceToHold, mayUpgradeUnderHold } from '../stages/holds.ts'
+import { blockingEvidence, mayUpgradeWhileBlocked } from '../stages/blocks.ts'
 import {
   awaitsDoubt,
   isCounted,
@@ -162,7 +162,7 @@ function rolloutStanding(context: RolloutContext, needsResult: () => boolean): R
   const isOver = run?.phase === 'pending-halt' || rolloutStatus(input, facts) === 'ended'
   if (isOver || isSuspended(context)) return 'closed'
   if (run === null || !isActive(run)) return 'idle'
-  if (!facts.rollout.rules.hasStages || evidenceToHold(context, run).length === 0) return 'open'
+  if (!facts.rollout.rules.hasStages || blockingEvidence(context, run).length === 0) return 'open'
   return needsResult() ? 'needs-result' : 'blocked'
 }
 
@@ -174,5 +174,5 @@ function isResultNeeded(context: RolloutContext, run: Run, position: RolloutPosi
     if (run.staged.awaitsBroken === true || keepsTurn(context, run)) return true
     if (position.stage !== run.stage) return false
   }
-  return isCounted(context, run, position) && mayUpgradeUnderHold(context, run)
+  return isCounted(context, run, position) && mayUpgradeWhileBlocked(context, run)
 }

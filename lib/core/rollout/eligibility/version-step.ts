@@ -12,7 +12,7 @@ import {
 import { readsSchema, schemaReaderOf } from '../../records/authority/data-format.ts'
 import type { Policy, Waypoint } from '../../records/authority/policy.ts'
 import type { Release } from '../../records/authority/release.ts'
-import { findHeldRelease } from '../../trust/state/derive-state.ts'
+import { findStoredRelease } from '../../trust/state/derive-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import {
   admittedReleases,
@@ -51,7 +51,7 @@ export function approvalNeed(
   next: KnownRelease
 ): ApprovalNeed | null {
   if (running === null || equal(running, next.id)) return null
-  const own = findHeldRelease(trustState, running)
+  const own = findStoredRelease(trustState, running)
   if (own === null) return approvesMajor ? { kind: 'major', from: '' } : null
   const from = own.body.label
   if (own.body.channel !== next.body.channel && isOlderVersion(trustState, next, own))
@@ -59,7 +59,7 @@ export function approvalNeed(
   if (!approvesMajor || isSameMajorVersion(next.body.label, from) || hasFilesOf(next, own))
     return null
   // The operator has had the version to which a stopped or rejected release gives way.
-  const before = previous && findHeldRelease(trustState, previous)
+  const before = previous && findStoredRelease(trustState, previous)
   const isReturn =
     compareToInstalled(next.body, own.body) < 0 ||
     (before !== null &&
@@ -131,7 +131,7 @@ function positionOf({
   running,
   channel
 }: UpgradeOrigin): KnownRelease | 'older' | null {
-  const own = running && findHeldRelease(trustState, running)
+  const own = running && findStoredRelease(trustState, running)
   return own && (counterpartIn(trustState, own, channel) ?? 'older')
 }
 
@@ -140,7 +140,7 @@ export function missedBarrier(origin: UpgradeOrigin, { targeting }: Policy): Way
   const current = targeting.barriers.length === 0 ? null : positionOf(origin)
   if (current === null) return null
   const missed = targeting.barriers.find(({ release }) => {
-    const barrier = findHeldRelease(origin.trustState, release)
+    const barrier = findStoredRelease(origin.trustState, release)
     return barrier === null || current === 'older' || compareOrder(current.body, barrier.body) < 0
   })
   return missed ?? null

@@ -1,9 +1,9 @@
 /**
- * The gate: evaluates a rollout's aggregated reports against the halt, hold and safety thresholds.
+ * The gate: evaluates a rollout's aggregated reports against the halt, block and safety thresholds.
  *
  * Crashes, each of the app's metrics, and silent nodes each give an e-value, which measures the
  * evidence that the release is worse (see `e-process.ts`). Their weighted mean is Ē. By default, Ē
- * ≥ 10 holds the rollout and Ē ≥ 100 halts it. A lack of evidence for harm is not enough to widen,
+ * ≥ 10 blocks the rollout and Ē ≥ 100 halts it. A lack of evidence for harm is not enough to widen,
  * so a separate test must show that the next step is safe. Names ending in `Lg` are logarithms.
  */
 import type { Policy } from '../../records/authority/policy.ts'
@@ -32,7 +32,7 @@ export interface GateEvaluation {
 export interface Thresholds {
   readonly halt: Lg
   readonly hold: Lg
-  /** A hold ends below this value, a third of `hold`. */
+  /** A block ends below this value, a third of `hold`. */
   readonly holdExit: Lg
   readonly safe: Lg
   readonly ceiling: Lg
@@ -98,8 +98,8 @@ function compareArms(
 
 const evaluationCache = new WeakMap<Aggregate, GateEvaluation>()
 
-/** The logarithm of Ē, including silent nodes. This value can hold a rollout but never halt it. */
-export function holdLg(aggregate: Aggregate, rollout: Rollout, nowMs: number): Lg {
+/** The logarithm of Ē, including silent nodes. This value can block a rollout but never halt it. */
+export function blockingLg(aggregate: Aggregate, rollout: Rollout, nowMs: number): Lg {
   const { parts, haltLg } = evaluateGate(aggregate, rollout)
   const silent = aggregate.silence(nowMs)
   if (silent.canaries === 0) return haltLg
@@ -174,7 +174,7 @@ export function exceedsEarlierRate(aggregate: Aggregate, rollout: Rollout, times
 /** In thousandths. Baseline nodes that fake failures must not excuse a release that fails everywhere. */
 const earlierRateMax = 333
 
-/** Halt at 1/α, hold at `holdAt`, safe at 1/β. Each is rounded up. */
+/** Halt at 1/α, block at `holdAt`, safe at 1/β. Each is rounded up. */
 export function thresholds(rollout: Rollout): Thresholds {
   const { gate } = rollout.policy
   return cached(thresholdCache, rollout, () => ({

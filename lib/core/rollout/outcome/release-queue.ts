@@ -1,7 +1,7 @@
 /** Determines which release of a channel is being rolled out and which are queued. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { compareOrder, compareToInstalled } from '../../trust/state/release-order.ts'
-import { findHeldRelease } from '../../trust/state/derive-state.ts'
+import { findStoredRelease } from '../../trust/state/derive-state.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { followersOf, type MembersInput } from '../state/members.ts'
 import type { DecideInput } from '../state/input.ts'
@@ -150,7 +150,7 @@ export function runsNewerRelease(input: DecideInput, facts: ReleaseFacts): boole
 function compareWithRunning({ node, trustState }: DecideInput, { known }: ReleaseFacts): number {
   const { running, highest = null } = node
   if (running === null) return 1
-  const own = findHeldRelease(trustState, running)
+  const own = findStoredRelease(trustState, running)
   if (own !== null) return compareToInstalled(known.body, own.body)
   return highest === null || compareOrder(known.body, highest) >= 0 ? 1 : -1
 }

@@ -6,7 +6,7 @@ import { verdictCutoff, verdictRank } from '../../evidence/draws.ts'
 import { networkRules } from '../../evidence/modes.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import type { Voter } from '../../evidence/reports/verdict-set.ts'
-import { findHeldRelease } from '../../trust/state/derive-state.ts'
+import { findStoredRelease } from '../../trust/state/derive-state.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { isVotedDown } from '../approval/votes.ts'
@@ -139,7 +139,7 @@ export function firstRelease(input: Knowledge, facts: ReleaseFacts): Outcome | n
 /** Whether this node is a follower from another channel, and this one has no members. */
 export function hasMovedAlone(input: Knowledge, { known, rollout }: ReleaseFacts): boolean {
   const { channel } = known.body
-  const running = input.node?.running && findHeldRelease(input.trustState, input.node.running)
+  const running = input.node?.running && findStoredRelease(input.trustState, input.node.running)
   const hasMoved = (running?.body.channel ?? channel) !== channel
   return hasMoved && input.self?.member === false && !hasMembers(input, rollout)
 }
@@ -232,7 +232,7 @@ export function census(input: Knowledge, facts: ReleaseFacts): Outcome | null {
 
 /**
  * No verdict binds a node of an open network: assume completion a week after the earliest end, unless the
- * only known results are failures, or the plan lets any failure hold it.
+ * only known results are failures, or the plan lets any failure block it.
  */
 export function age(input: Knowledge, facts: ReleaseFacts): Outcome | null {
   const { pool, nowMs } = input
@@ -245,8 +245,8 @@ export function age(input: Knowledge, facts: ReleaseFacts): Outcome | null {
   const hasDoubts = held > 0 || pool.reporters(hex).some(({ result }) => result.failures > 0)
   const isWaived =
     widenTo >= body.policy.plan.stages.length && unacceptedFailures(input, facts).length === 0
-  const { isIntermittent, holdsForSigners } = rollout.rules
-  if ((isIntermittent || holdsForSigners) && hasDoubts && !isWaived) return null
+  const { isIntermittent, blocksForSigners } = rollout.rules
+  if ((isIntermittent || blocksForSigners) && hasDoubts && !isWaived) return null
   return failed === 0 || done > failed ? 'completed' : null
 }
 

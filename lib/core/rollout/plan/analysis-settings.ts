@@ -68,7 +68,7 @@ export interface AnalysisSettings extends AnalysisTerms {
   readonly idleMs: number
   /**
    * How long a node without a measurement is observed once another has succeeded: the warm-up, and
-   * the two comparisons of resource use that a hold needs.
+   * the two comparisons of resource use that a block needs.
    */
   readonly followMs: number
   /** The same once another has a measured pass. */

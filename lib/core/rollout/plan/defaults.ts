@@ -8,7 +8,7 @@ const defaultCheckpointsMs: readonly number[] = [5 * MINUTE, 15 * MINUTE, HOUR, 
 /** Bounds the evidence a node stores per rollout, regardless of the signed policy. */
 export const reportersPerRolloutMax = 14_400
 
-/** A hold becomes a stall after this many bake periods. */
+/** A block becomes a stall after this many bake periods. */
 export const stallBakes = 3
 
 /** A preset replaces the plan, and a policy file overrides individual values. */
@@ -55,7 +55,7 @@ export const defaultPolicy: Policy = {
     liarBudgetPpm: 10_000,
     operatorCapPpm: 10_000,
     settleMs: 60 * SECOND,
-    openHoldMs: DAY,
+    openBlockMs: DAY,
     windowsOpenMs: 5 * MINUTE,
     failFast: 'auto',
     checkpointsMs: defaultCheckpointsMs

@@ -1,4 +1,4 @@
-/** Estimates how long a plan takes if nothing holds it. */
+/** Estimates how long a plan takes if nothing blocks it. */
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { firstStageOf, hasVerify, workChecksOf } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'

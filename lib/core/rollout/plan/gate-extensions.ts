@@ -31,7 +31,7 @@ export const errorsMetric: MetricSpec = {
   denMin: 1
 }
 
-/** A fixed threshold, as in hawkBit or Argo. It can hold a rollout but never halt it. */
+/** A fixed threshold, as in hawkBit or Argo. It can block a rollout but never halt it. */
 export interface ExtraStop {
   readonly what: 'failed' | 'silent'
   /** The limit as a share of canaries. Either this or `count` is set. */

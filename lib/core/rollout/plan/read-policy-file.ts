@@ -68,7 +68,7 @@ export interface PolicyFile {
   readonly fixes: string | null
   readonly floor: string | null
   /** It sets `gate.openHold`, which then also applies to failures. */
-  readonly limitsHold?: boolean
+  readonly limitsBlock?: boolean
   /** It names no preset and sets no timing, so the network's default pace applies. */
   readonly hasDefaultPace?: boolean
 }
@@ -152,11 +152,11 @@ export function readPolicyFile(
 function ownChoices(
   file: Section,
   gate: Section
-): Pick<PolicyFile, 'limitsHold' | 'hasDefaultPace'> {
-  const limitsHold = gate.take('openHold') !== undefined
+): Pick<PolicyFile, 'limitsBlock' | 'hasDefaultPace'> {
+  const limitsBlock = gate.take('openHold') !== undefined
   const hasDefaultPace =
     !hasTiming(file) && (file.take('plan') ?? gate.take('checkpoints')) === undefined
-  return { ...(limitsHold && { limitsHold }), hasDefaultPace }
+  return { ...(limitsBlock && { limitsBlock }), hasDefaultPace }
 }
 
 function readPreset(file: Section, gate: Section, census: PlanCensus): Preset | 'custom' {
@@ -235,7 +235,7 @@ function readGate(file: Section, base: Policy): Policy['gate'] {
     liarBudgetPpm: file.get('liarBudget', gate.liarBudgetPpm, readShare),
     operatorCapPpm: file.get('operatorCap', gate.operatorCapPpm, readShare),
     settleMs: file.get('settle', gate.settleMs, readDuration),
-    openHoldMs: file.get('openHold', gate.openHoldMs, readDuration),
+    openBlockMs: file.get('openHold', gate.openBlockMs, readDuration),
     windowsOpenMs: file.get(
       'windowsOpen',
       first,
@@ -510,7 +510,7 @@ function readMetric(entry: Section): MetricSpec {
   return metric
 }
 
-/** An entry of `extraStop`: a fixed threshold that holds a rollout. */
+/** An entry of `extraStop`: a fixed threshold that blocks a rollout. */
 function readStop(entry: Section): ExtraStop {
   entry.get('action', 'hold', oneOf(['hold']))
   const stop = {

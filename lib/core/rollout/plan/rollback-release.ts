@@ -2,7 +2,7 @@
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { planRules } from '../../evidence/modes.ts'
 import { treesKey } from '../../records/authority/release.ts'
-import { findHeldRelease } from '../../trust/state/derive-state.ts'
+import { findStoredRelease } from '../../trust/state/derive-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import {
   admittedReleases,
@@ -25,7 +25,7 @@ export function rolledBackBy(trustState: TrustState, { body }: KnownRelease): By
   const ended = body.fixes ?? body.supersedes
   if (ended === null) return null
   const copies = earlierCopies(trustState, body)
-  const endedRelease = findHeldRelease(trustState, ended)
+  const endedRelease = findStoredRelease(trustState, ended)
   const endedBody = endedRelease?.body ?? body
   // A release that was published again after a clash of numbers means what it meant at first.
   const isClash = endedRelease !== null && conflictingReleases(trustState, endedRelease).length > 0

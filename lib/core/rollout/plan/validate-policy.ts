@@ -177,7 +177,7 @@ function checkGate(gate: Policy['gate']): void {
   checkShare('gate.liarBudget', gate.liarBudgetPpm, 0, 100_000)
   checkShare('gate.operatorCap', gate.operatorCapPpm, 0, PPM)
   checkDuration('gate.settle', gate.settleMs, 100, DAY)
-  checkDuration('gate.openHold', gate.openHoldMs, 0, 7 * DAY)
+  checkDuration('gate.openHold', gate.openBlockMs, 0, 7 * DAY)
   checkDuration('gate.windowsOpen', gate.windowsOpenMs, 0, DAY)
   if (gate.checkpointsMs.length !== 5)
     rejectField('gate.checkpoints', 'must list exactly five durations')

@@ -381,7 +381,7 @@ export function tallyOf({ input, facts }: RolloutContext): Tally {
   return countResults(input.pool.reporters(facts.hex))
 }
 
-/** Whether a stage is open: it fills, bakes or is held. */
+/** Whether a stage is open: it fills, bakes or is blocked. */
 export function isActive({ phase }: Run): boolean {
   return phase === 'filling' || phase === 'baking' || phase === 'hold'
 }

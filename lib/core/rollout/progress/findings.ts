@@ -16,7 +16,7 @@ import type { ReleaseFacts } from '../state/release-facts.ts'
 import { describeWait, type Wait } from '../state/wait.ts'
 import { isActive, tallyOf, type RolloutContext } from './context.ts'
 
-// Holds a rollout while upgraded nodes report a gross rise in memory, CPU or error output, or that
+// Blocks a rollout while upgraded nodes report a gross rise in memory, CPU or error output, or that
 // other members of their group have failed. So does an unexpected destination in a shadow run,
 // and a member on which requests have begun to fail, or a declared reading is worse, once any member has passed.
 
@@ -24,7 +24,7 @@ import { isActive, tallyOf, type RolloutContext } from './context.ts'
  * Whether a `widen` has accepted a rise in resource use. If the plan needs a `widen` anyway to open
  * a stage, that `widen` does not accept a rise that the stage shows later.
  */
-export function isResourceHoldOverridden(
+export function areFindingsAccepted(
   { facts }: Pick<RolloutContext, 'facts'>,
   stage: number
 ): boolean {
@@ -40,9 +40,7 @@ export function egressQuestion(context: RolloutContext): CheckOutcome | null {
   const { unexpectedEgressOf: release } = input.node
   if (!release || !equal(release, facts.id) || includesId(release, input.self.appliedNow))
     return null
-  if (
-    isResourceHoldOverridden(context, input.memory.runs[facts.hex]?.enrolments.at(-1)?.stage ?? 0)
-  )
+  if (areFindingsAccepted(context, input.memory.runs[facts.hex]?.enrolments.at(-1)?.stage ?? 0))
     return null
   return result(
     false,
@@ -59,8 +57,8 @@ function suspenders(context: RolloutContext): readonly Bytes[] {
   const { input, facts, wakeup } = context
   const keys = input.network.suspendersOf?.(facts.id) ?? []
   if (keys.length === 0) return keys
-  const { trustsReports, holdsForSigners } = rulesOf(context)
-  if (!(trustsReports || holdsForSigners) || isWidenedToAll(input.trustState, facts.id)) return []
+  const { trustsReports, blocksForSigners } = rulesOf(context)
+  if (!(trustsReports || blocksForSigners) || isWidenedToAll(input.trustState, facts.id)) return []
   if (facts.isRollback || facts.rollout.rules.isImmediate) return []
   wakeup.reached(input.nowMs + statusPollMs)
   return keys
@@ -76,35 +74,33 @@ export function suspendedPassBlock(context: RolloutContext): CheckOutcome | null
   return result(false, 'requests fail, or a reading has become worse, on members that run it')
 }
 
-/** The nodes that hold the rollout. One in a hundred is discounted, as failures are. */
-export function resourceHolders(context: RolloutContext): readonly Reporter[] {
+/** The nodes that block the rollout. One in a hundred is discounted, as failures are. */
+export function nodesWithFindings(context: RolloutContext): readonly Reporter[] {
   const { pool } = context.input
   const { hex } = context.facts
   const { held, n } = pool.aggregate(hex)
-  const { trustsReports, holdsForSigners } = rulesOf(context)
+  const { trustsReports, blocksForSigners } = rulesOf(context)
   const suspending = suspenders(context)
-  if (held + suspending.length === 0 || !(trustsReports || holdsForSigners)) return []
+  if (held + suspending.length === 0 || !(trustsReports || blocksForSigners)) return []
   const { doubts, canaries, passed } = tallyOf(context)
   // Before the first pass, the limit on exposure holds the other members back.
   const trying = canaries.filter((one) => passed.length > 0 && one.result.kind === 'trying')
   const holders = [
-    ...doubts.filter(
-      ({ conflict, stage }) => !conflict && !isResourceHoldOverridden(context, stage)
-    ),
+    ...doubts.filter(({ conflict, stage }) => !conflict && !areFindingsAccepted(context, stage)),
     ...[...passed, ...trying].filter((one) => includesId(one.key, suspending))
   ]
   return holders.length > Math.floor(n / 100) ? holders : []
 }
 
-/** A report does not say why its node holds the rollout. Only the node's status does. */
+/** A report does not say why its node blocks the rollout. Only the node's status does. */
 export function findingWait(context: RolloutContext): Wait | null {
   const { input } = context
-  const holders = resourceHolders(context)
+  const holders = nodesWithFindings(context)
   if (holders.length === 0) return null
   return {
     kind: 'finding',
     nodes: namedNodes(input, holders),
-    finding: holders.flatMap(({ key }) => input.network.holdOf?.(key) ?? [])[0] ?? null,
+    finding: holders.flatMap(({ key }) => input.network.blockReasonOf?.(key) ?? [])[0] ?? null,
     hasStatus: holders.every(({ key }) => (input.network.versionOf?.(key) ?? null) !== null)
   }
 }
@@ -123,7 +119,7 @@ export function awaitsCanaryVerdict(
       arm === 'canary' &&
       !isFinished &&
       (seq < reportSeq.success || mark === 'held') &&
-      !isResourceHoldOverridden({ facts }, stage)
+      !areFindingsAccepted({ facts }, stage)
   )
 }
 
@@ -144,8 +140,8 @@ export function suspectedHarm(context: RolloutContext, run: Run): string | null 
   if (input.node.hasGroup !== true) return null
   if (includesId(facts.id, input.self.appliedNow) || undoesOutage(context, run)) return null
   if (precedesFailure(context, run)) return victimText
-  // A hold would let a stage fill, and each further member might take down another.
-  const isHeld = resourceHolders(context).some(({ key }) => !equal(key, input.self.nodeKey))
+  // A block would let a stage fill, and each further member might take down another.
+  const isHeld = nodesWithFindings(context).some(({ key }) => !equal(key, input.self.nodeKey))
   const finding = isHeld ? findingWait(context) : null
   return finding && describeWait(finding)
 }
@@ -154,8 +150,8 @@ export function suspectedHarm(context: RolloutContext, run: Run): string | null 
 function precedesFailure(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
   const { failingForMs, failsAlone = false, blocksGroup = false, isGroupDown = false } = input.node
-  if (failingForMs === undefined || isResourceHoldOverridden(context, run.stage)) return false
-  if (resourceHolders(context).length > 0) return true
+  if (failingForMs === undefined || areFindingsAccepted(context, run.stage)) return false
+  if (nodesWithFindings(context).length > 0) return true
   const failedMs = input.nowMs - Math.floor(failingForMs)
   const seenRunningMs = ({ hex }: Reporter): number => {
     const record = input.pool.presence.get(hex)

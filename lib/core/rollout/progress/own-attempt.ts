@@ -110,7 +110,7 @@ export function isAbstaining(context: RolloutContext): boolean {
   return ownState(context) !== null && context.input.node.analysis?.abstains === true
 }
 
-export function hasResourceHold(context: RolloutContext): boolean {
+export function hasBlockingFinding(context: RolloutContext): boolean {
   return ownState(context) !== null && (context.input.node.analysis?.hold ?? null) !== null
 }
 
@@ -150,7 +150,7 @@ export function analysisBlock(context: RolloutContext): CheckOutcome | null {
 }
 
 /**
- * Whether a stage that has been held for too long should still wait for nodes whose analysis may be
+ * Whether a stage that has been blocked for too long should still wait for nodes whose analysis may be
  * pending: until their first report is overdue, or indefinitely if the plan requires data.
  */
 export function awaitsAnalyses(context: RolloutContext, stage: number): boolean {

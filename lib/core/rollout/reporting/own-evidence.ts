@@ -7,7 +7,7 @@ import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
 import type { Cause, EvidenceBody, EvidenceDraft } from '../../records/evidence/types.ts'
 import {
   analysisOutcome,
-  hasResourceHold,
+  hasBlockingFinding,
   isAbstaining,
   isAnalysing
 } from '../progress/own-attempt.ts'
@@ -25,7 +25,7 @@ import type { OwnUpgrade } from '../state/input.ts'
 import { isUnderWay, type OwnEnrolment, type Run, type AnalysisMark } from '../state/memory.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import { idleObservationMs, precedentOf } from '../progress/pace.ts'
-import { egressQuestion, isResourceHoldOverridden } from '../progress/findings.ts'
+import { egressQuestion, areFindingsAccepted } from '../progress/findings.ts'
 import {
   allowsRetry,
   hasLastingHostFault,
@@ -151,11 +151,11 @@ function reporterRole(
   if (isBelow && input.pool.lacksReport(facts.hex, place)) return 'reporter'
   const [k, more] =
     arm === 'canary'
-      ? [planned.maxCanaries, planned.maxCanariesOnHold]
-      : [planned.maxBaseline, planned.maxBaselineOnHold]
+      ? [planned.maxCanaries, planned.maxCanariesWhenBlocked]
+      : [planned.maxBaseline, planned.maxBaselineWhenBlocked]
   const isReserve =
     more > k &&
-    rank < (arm === 'canary' ? planned.canaryCutoffOnHold : planned.baselineCutoffOnHold)
+    rank < (arm === 'canary' ? planned.canaryCutoffWhenBlocked : planned.baselineCutoffWhenBlocked)
   return isReserve ? 'reserve' : 'none'
 }
 
@@ -196,7 +196,7 @@ function applyUpdate(run: Run, i: number, update: OutcomeUpdate): Run {
   return { ...run, ...update.run, enrolments: enrolled }
 }
 
-/** During a hold, a reserve reporter publishes its earlier enrolment and latest outcome. */
+/** During a block, a reserve reporter publishes its earlier enrolment and latest outcome. */
 function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
   if (run.staged.reservesActive !== true || enrolled.reserve !== true || enrolled.isReporter)
     return null
@@ -233,7 +233,7 @@ function canaryOutcome(
   const isStill = context.input.node.analysis?.blocksAtOnce === true && isHolding(context, enrolled)
   const isBlocking =
     isStill || egressQuestion(context) !== null || blocksForFailure(context, run, enrolled)
-  const hold = !isCounted && isBlocking ? holdReport(enrolled) : null
+  const hold = !isCounted && isBlocking ? blockReport(enrolled) : null
   const delay = hold ?? dueDelayReport(context, enrolled)
   if (delay !== null) return recordSuccess(context, enrolled, delay, 0)
   if (upgrade === null || toHex(upgrade.release) !== facts.hex) {
@@ -356,7 +356,7 @@ function checkpointOutcome(
   const { input, wakeup } = context
   // Failing members must learn at once that the release is no fix, even if this app fails with them.
   const isFailing = runsHere(context) && input.node.canaryVerdict === 'failing'
-  const hold = isFailing ? holdReport(enrolled) : null
+  const hold = isFailing ? blockReport(enrolled) : null
   if (hold !== null) return recordSuccess(context, enrolled, hold, tries)
   if (isOutcomeDeferred(context, enrolled)) return null
   const { loopedMs = null, isBad = false } = input.node.health ?? {}
@@ -444,8 +444,8 @@ interface SuccessReport {
   readonly mark?: AnalysisMark
 }
 
-/** A hold needs a later number to be lifted. */
-const lastHoldSeq = reportSeq.watch
+/** A block needs a later number to be lifted. */
+const lastBlockSeq = reportSeq.watch
 
 /** The report that is due for a version started at `sinceMs`, `passed` passed ago. */
 function dueSuccessReport(
@@ -462,7 +462,7 @@ function dueSuccessReport(
   const next = enrolled.seq + 1
   if (isHolding(context, enrolled)) {
     if (enrolled.mark === 'held') return null
-    if (next <= lastHoldSeq) return { seq: next, mark: 'held' }
+    if (next <= lastBlockSeq) return { seq: next, mark: 'held' }
   }
   // No failure can follow the last report, so that waits until none could halt the rollout.
   const watchedMs = 4 * analysisSettings(context.facts.rollout.policy).watchMs
@@ -471,7 +471,7 @@ function dueSuccessReport(
   const reached = reachedSeq(context, isTooEarly ? reportSeq.watch : passed, isEarly)
   if (reached === 0) return null
   const verdict = context.input.node.canaryVerdict ?? 'passed'
-  if (verdict !== 'passed') return verdict === 'waiting' ? null : holdReport(enrolled)
+  if (verdict !== 'passed') return verdict === 'waiting' ? null : blockReport(enrolled)
   const mark = outcome === 'measured' && !isAbstaining(context) ? 'measured' : undefined
   // An installation that has given up its place has used the number of the first pass.
   const isNews = mark !== enrolled.mark || followsWithdrawal(context)
@@ -486,14 +486,14 @@ function followsWithdrawal(context: RolloutContext): boolean {
   return tallyOf(context).withdrawn.some(({ hex }) => hex === toHex(input.self.nodeKey))
 }
 
-function holdReport({ arm, mark, seq }: OwnEnrolment): SuccessReport | null {
-  const mayHold = arm === 'canary' && mark !== 'held' && seq < lastHoldSeq
-  return mayHold ? { seq: seq + 1, mark: 'held' } : null
+function blockReport({ arm, mark, seq }: OwnEnrolment): SuccessReport | null {
+  const canBlock = arm === 'canary' && mark !== 'held' && seq < lastBlockSeq
+  return canBlock ? { seq: seq + 1, mark: 'held' } : null
 }
 
 function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
   const isOver = context.input.memory.runs[context.facts.hex]?.phase === 'completed'
-  return hasResourceHold(context) && !isOver && !isResourceHoldOverridden(context, stage)
+  return hasBlockingFinding(context) && !isOver && !areFindingsAccepted(context, stage)
 }
 
 /** Whether a node that has nothing to measure has been observed for long enough. */

@@ -54,7 +54,7 @@ function hasRepeatedSilence(context: RolloutContext, run: Run): boolean {
   return lostCanaries(context, run).length > 0 && tallyOf(context).succeeded.length === 0
 }
 
-/** Whether the results call for a halt. In an open network, they only hold the rollout. */
+/** Whether the results call for a halt. In an open network, they only block the rollout. */
 export function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { hasStages, widensOnPasses, isImmediate } = rulesOf(context)
@@ -125,7 +125,7 @@ export function beginHalt(context: RolloutContext, run: Run): Run | null {
   return withSmall({ ...run, phase: 'pending-halt', crossedMs: input.nowMs }, { nextMs: null })
 }
 
-/** Ends a pending halt: in a halt, in a hold if further reports refute it, or in a stall if they stay away. */
+/** Ends a pending halt: in a halt, in a block if further reports refute it, or in a stall if they stay away. */
 export function confirmHalt(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const { policy, rules } = facts.rollout

@@ -162,8 +162,8 @@ function signedMs({ input }: RolloutContext, node: Reporter): number {
   return reportedMs(node, input.trustState.network)
 }
 
-/** The results that hold the rollout, or none. */
-export function intermittentHold(context: RolloutContext): readonly Wait[] {
+/** The results that block the rollout, or none. */
+export function intermittentBlock(context: RolloutContext): readonly Wait[] {
   const { input, facts } = context
   const { phase, doubts, canaries } = intermittentProgress(input, facts)
   if (phase !== 'hold') return []

@@ -17,7 +17,7 @@ import {
 } from '../progress/context.ts'
 import { draftOutcome, type EvidenceUpdate } from '../reporting/own-evidence.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { hasOpenHoldEnded } from './open-hold.ts'
+import { hasOpenBlockEnded } from './open-block.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 
 /** With at least this many operators, failures must come from two different ones. */
@@ -78,7 +78,7 @@ export function leaveShadow(
   const state = shadowState(context, run)
   if (state === 'failed') {
     if (rulesOf(context).trustsReports) return { ...run, phase: 'pending-halt', crossedMs: nowMs }
-    if (!hasOpenHoldEnded(context, run.startMs)) return run
+    if (!hasOpenBlockEnded(context, run.startMs)) return run
     return withStaged(fill(run, 1, nowMs), { solo: true, unchecked: true })
   }
   const isWaived = facts.rollout.rules.isImmediate && approvals.shadow !== 'require'

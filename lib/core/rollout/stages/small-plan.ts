@@ -24,7 +24,7 @@ import {
   type Steps
 } from '../progress/context.ts'
 import { isAccepted } from '../progress/exposed-members.ts'
-import { findingWait, resourceHolders } from '../progress/findings.ts'
+import { findingWait, nodesWithFindings } from '../progress/findings.ts'
 import { isFirstNodeDone } from '../progress/pace.ts'
 import {
   finalReportsAwaited,
@@ -36,7 +36,7 @@ import { haveAllJoined, namedNodes } from '../state/members.ts'
 import { withSmall, type Run } from '../state/memory.ts'
 import type { Wait } from '../state/wait.ts'
 import { hasHaltEvidence, lostCanaries } from './halt.ts'
-import { awaitsSigners, isHeldForSigners } from './open-hold.ts'
+import { awaitsSigners, isBlockedForSigners } from './open-block.ts'
 
 /** The waiting nodes in order, and how many may start now. */
 interface Queue {
@@ -200,7 +200,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const { nowMs } = input
   const progress = smallPlanProgress(context, run)
   const hasFailed = hasBlockingFailure(context, progress)
-  const isHeld = resourceHolders(context).length > 0
+  const isHeld = nodesWithFindings(context).length > 0
   if (!hasFailed && !isHeld && hasEnded(context, run, progress)) return completeRun(context, run)
   if (!run.suspension && isOpenWaitOver(context, run)) return proceedIndependently(context, run)
   const { isPaced, trustsReports } = rulesOf(context)
@@ -213,19 +213,19 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const isSilent = silent > (run.small.hasDoubledDeadlines ? progress.members : 1)
   const isBlocked = isSilent || hasFailed || isHeld
   if (run.suspension || isBlocked || hasHaltEvidence(context, run)) {
-    // Suspended time does not count towards the hold.
+    // Suspended time does not count towards the block.
     const since = run.suspension ? null : (run.heldSinceMs ?? nowMs)
-    const onHold: Run =
+    const blocked: Run =
       run.phase === 'hold' && run.heldSinceMs === since && run.small.nextMs === null
         ? run
         : withSmall({ ...run, phase: 'hold', heldSinceMs: since }, { nextMs: null })
-    if (since === null || isHeld || silent < 2) return onHold
-    if (!wakeup.reached(since + 4 * checkpointMs(context, checkpoint.success))) return onHold
+    if (since === null || isHeld || silent < 2) return blocked
+    if (!wakeup.reached(since + 4 * checkpointMs(context, checkpoint.success))) return blocked
     // Without failures, go on one node at a time, as far as the switch rule allows. Otherwise stall.
     if (unacceptedAttempts(input, context.facts) > 0)
-      return trustsReports ? { ...onHold, phase: 'stalled' } : onHold
+      return trustsReports ? { ...blocked, phase: 'stalled' } : blocked
     return withSmall(
-      { ...onHold, phase: 'filling', heldSinceMs: null },
+      { ...blocked, phase: 'filling', heldSinceMs: null },
       { hasDoubledDeadlines: true }
     )
   }
@@ -246,9 +246,9 @@ function hasBlockingFailure(context: RolloutContext, progress: SmallPlanProgress
 /** The time for which the signers were awaited does not count towards `openHold`, or as a turn. */
 function restartAfterWiden(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
-  const { trustsReports, holdsForSigners } = rulesOf(context)
+  const { trustsReports, blocksForSigners } = rulesOf(context)
   const atMs = acceptanceMs(facts)
-  if (trustsReports || run.startMs >= atMs || !wakeup.reached(atMs) || !holdsForSigners) return run
+  if (trustsReports || run.startMs >= atMs || !wakeup.reached(atMs) || !blocksForSigners) return run
   return withSmall({ ...run, startMs: input.nowMs }, { front: {} })
 }
 
@@ -262,7 +262,7 @@ function areFailuresTolerated(
 
 /**
  * With open membership anyone can create keys, so reports or silence only delay a node. When
- * the hold has ended, it upgrades after its own drawn delay, using local checks.
+ * the block has ended, it upgrades after its own drawn delay, using local checks.
  */
 export function isOpenWaitOver(context: RolloutContext, { startMs, stage }: Run): boolean {
   const { input, facts, wakeup } = context
@@ -271,8 +271,8 @@ export function isOpenWaitOver(context: RolloutContext, { startMs, stage }: Run)
   const turnMs = (policy.gate.checkpointsMs[checkpoint.success] ?? 0) * policy.plan.members
   const u = jitterDraw({ draw, stage, nodeKey: input.self.nodeKey })
   const drawnMs = Number((BigInt(turnMs) * u) >> 64n)
-  const isFinishing = isHeldForSigners(context) && isWidenedToAll(input.trustState, facts.id)
-  const holdMs = isFinishing ? 0 : policy.gate.openHoldMs
+  const isFinishing = isBlockedForSigners(context) && isWidenedToAll(input.trustState, facts.id)
+  const holdMs = isFinishing ? 0 : policy.gate.openBlockMs
   return !awaitsSigners(context) && wakeup.reached(startMs + drawnMs + holdMs)
 }
 

@@ -25,7 +25,7 @@ import {
 } from '../progress/context.ts'
 import { assignedNodes } from '../progress/stage-size.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
-import { hasOpenHoldEnded } from './open-hold.ts'
+import { hasOpenBlockEnded } from './open-block.ts'
 import { networkRules, rulesOf } from '../../evidence/modes.ts'
 import type { Wait } from '../state/wait.ts'
 
@@ -122,7 +122,7 @@ export function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run)
 export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   if (!run.staged.solo || run.staged.awaitsBroken === true) return run
-  const isExpired = !rulesOf(context).trustsReports && hasOpenHoldEnded(context, run.startMs)
+  const isExpired = !rulesOf(context).trustsReports && hasOpenBlockEnded(context, run.startMs)
   const isWaived = !facts.rollout.rules.needsFirstSuccess
   const isTooEarly = awaitsHealthyCanary(context) && stageAt(context, run.stage)?.population === 1
   const mayOpen = isWaived || (!isTooEarly && (isExpired || hasSoloPassed(context, run)))

@@ -120,7 +120,7 @@ export function earlyStageOf(
 
 // The rules of an immediate rollout: a return to files that were recently in service, or one that
 // the signers have told to finish. Half of the nodes upgrade at once and then the rest, and a node
-// succeeds when its app is healthy. Failures hold and halt it as they do any other.
+// succeeds when its app is healthy. Failures block and halt it as they do any other.
 
 /** The second half waits no longer than this for a first half that neither succeeds nor fails. */
 const firstHalfMaxMs = 5 * MINUTE

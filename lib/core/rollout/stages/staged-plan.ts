@@ -1,14 +1,14 @@
 /**
  * The steps of staged plans. Each stage goes through two phases. It fills until enough of
  * its nodes have upgraded, and then bakes for a set time while their reports arrive. After the
- * bake, the rollout widens to the next stage if the gate finds that safe, and is held otherwise.
+ * bake, the rollout widens to the next stage if the gate finds that safe, and is blocked otherwise.
  */
 import { PPM } from '../../base/units.ts'
 import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { completeRun } from '../outcome/proof.ts'
 import { awaitsAnalyses } from '../progress/own-attempt.ts'
-import { holdLg, thresholds } from '../gate/evaluate.ts'
+import { blockingLg, thresholds } from '../gate/evaluate.ts'
 import { stallBakes } from '../plan/defaults.ts'
 import { canaryQuota } from '../plan/presets.ts'
 import { withStaged, type Run } from '../state/memory.ts'
@@ -24,18 +24,18 @@ import {
 } from '../progress/presence.ts'
 import { membersAtLimit } from '../progress/exposure.ts'
 import { isFirstStage, mayEndBakeEarly } from '../progress/pace.ts'
-import { resourceHolders } from '../progress/findings.ts'
+import { nodesWithFindings } from '../progress/findings.ts'
 import { hasBrokenCanaries } from '../state/failures.ts'
 import { hasImmediateSucceeded, waitForBrokenCanary, withHealthyCanary } from './staged-order.ts'
 import { downloadWaitMs, endSoloIfPassed, soloStall } from './solo-canary.ts'
 import { countAssignedNodes, promptShare } from '../progress/stage-size.ts'
 import {
   awaitsOlderNode,
-  evidenceToHold,
-  isOpenHoldOver,
+  blockingEvidence,
+  isOpenBlockOver,
   missingEvidence,
   reliesOnLaterStages
-} from './holds.ts'
+} from './blocks.ts'
 import { leaveShadow } from './shadow-phase.ts'
 import {
   armsAt,
@@ -46,7 +46,7 @@ import {
   type Steps
 } from '../progress/context.ts'
 import { hasMajority } from '../state/members.ts'
-import { isHeldForSigners, awaitsSigners } from './open-hold.ts'
+import { isBlockedForSigners, awaitsSigners } from './open-block.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { hasHaltEvidence } from './halt.ts'
 
@@ -96,19 +96,19 @@ function startBake(run: Run, nowMs: number, enrolledAtBake: number): Run {
   return withStaged({ ...run, phase: 'baking' }, { bakeMs: nowMs, enrolledAtBake })
 }
 
-/** Checks the hold threshold (with hysteresis), then the phase's exit. */
+/** Checks the block threshold (with hysteresis), then the phase's exit. */
 function stepActive(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const aggregate = input.pool.aggregate(facts.hex)
   const bounds = thresholds(facts.rollout)
-  const lg = holdLg(aggregate, facts.rollout, input.nowMs)
+  const lg = blockingLg(aggregate, facts.rollout, input.nowMs)
   const held = run.staged.held ? lg >= bounds.holdExit : lg >= bounds.hold
   const judged = held === run.staged.held ? run : withStaged(run, { held })
   const next = endSoloIfPassed(context, waitForBrokenCanary(context, judged))
   const widened = widenByQuorum(context, next)
   if (widened !== null) return widened
   const isOver = facts.rollout.rules.isImmediate && hasImmediateSucceeded(context, next)
-  if (isOver && evidenceToHold(context, next).length === 0) return completeRun(context, next)
+  if (isOver && blockingEvidence(context, next).length === 0) return completeRun(context, next)
   return next.phase === 'filling' ? leaveFilling(context, next) : leaveBaking(context, next)
 }
 
@@ -123,10 +123,10 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const firstMs = (stageAt(context, 1)?.bakeMs ?? 0) * run.staged.bakeTimes
   const baked =
     run.stage > 1 || (run.staged.bakeMs !== null && input.nowMs >= run.staged.bakeMs + firstMs)
-  // A hold keeps a stage from filling, and so from ever ending its bake.
+  // A block keeps a stage from filling, and so from ever ending its bake.
   const mayWiden =
     baked ||
-    (isHeldForSigners(context) && !awaitsSigners(context)) ||
+    (isBlockedForSigners(context) && !awaitsSigners(context)) ||
     facts.rollout.rules.isImmediate ||
     mayEndBakeEarly(context, run)
   return mayWiden ? startStage(run, facts.widenTo, input.nowMs) : null
@@ -159,7 +159,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   if (isFilled) return startBake(run, nowMs, canaries)
   if (run.suspension) return run
   // A blocked stage cannot fill. It must neither be skipped nor stall, or no `widen` would reopen it.
-  if (awaitsSigners(context) && evidenceToHold(context, run).length > 0)
+  if (awaitsSigners(context) && blockingEvidence(context, run).length > 0)
     return startBake(run, nowMs, canaries)
   if (soloStall(context, run) !== null) return { ...run, phase: 'stalled' }
   // A stage that waits for a repair gets its time again, instead of being skipped or stalling.
@@ -257,8 +257,8 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
     return withStaged({ ...run, phase: 'filling', heldSinceMs: null }, { bakeMs: null })
   const jumped = followMajority(context, run)
   if (jumped !== run) return jumped
-  const isHeld = resourceHolders(context).length > 0
-  const hard = evidenceToHold(context, run)
+  const isHeld = nodesWithFindings(context).length > 0
+  const hard = blockingEvidence(context, run)
   const isBaked =
     mayEndBakeEarly(context, run) ||
     wakeup.reached(
@@ -287,7 +287,7 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   const onHold: Run = isSame
     ? run
     : withStaged({ ...run, phase: 'hold', heldSinceMs: since }, { ...open, reservesActive })
-  const mayStall = trustsReports || isOpenHoldOver(context, onHold)
+  const mayStall = trustsReports || isOpenBlockOver(context, onHold)
   if (awaitsSigners(context)) return onHold
   if (!wakeup.reached(since + stallBakes * planned.bakeMs)) return onHold
   if (hard.length === 0 && (isHeld || awaitsAnalyses(context, run.stage))) return onHold

@@ -27,7 +27,7 @@ import {
   type RolloutContext
 } from '../progress/context.ts'
 import { exposureWait, membersAtLimit } from '../progress/exposure.ts'
-import { findingWait, resourceHolders } from '../progress/findings.ts'
+import { findingWait, nodesWithFindings } from '../progress/findings.ts'
 import { mirrorWait, skipsAtMirror } from '../progress/mirror-only.ts'
 import { requiresData } from '../progress/own-attempt.ts'
 import {
@@ -195,7 +195,7 @@ function stagedPlanStall(context: RolloutContext, run: Run): Wait | null {
     return isLate ? { kind: 'unfilled', stage: run.stage } : null
   }
   if (run.heldSinceMs === null || !rulesOf(context).trustsReports) return null
-  // Only a plan that requires measurements holds for this long.
+  // Only a plan that requires measurements blocks for this long.
   const holdMs = stallBakes * (stageAt(context, run.stage)?.bakeMs ?? 0) + overdueMs(context)
   return wakeup.reached(run.heldSinceMs + holdMs) ? { kind: 'required-measurements' } : null
 }
@@ -282,7 +282,7 @@ export function yieldsTo(
   if (run.phase === 'filling') return cannotFill(context, run) && knowsReports(context, run)
   const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).canaries > 0
   return (
-    run.phase === 'hold' && (run.staged.held || isSilent() || resourceHolders(context).length > 0)
+    run.phase === 'hold' && (run.staged.held || isSilent() || nodesWithFindings(context).length > 0)
   )
 }
 

@@ -18,7 +18,7 @@ import {
   type RolloutContext,
   type RolloutPosition
 } from '../progress/context.ts'
-import { resourceHolders } from '../progress/findings.ts'
+import { nodesWithFindings } from '../progress/findings.ts'
 import { isAtMirror, mirrorWait } from '../progress/mirror-only.ts'
 import {
   canaryEnrolment,
@@ -76,7 +76,7 @@ function hasOtherCanary(context: RolloutContext, run: Run): boolean {
     hex !== ownKey && facts.hex.startsWith(input.pool.presence.get(hex)?.running ?? '-')
   const isUntried = !hasTried(context, run)
   // Both began on the strength of that pass, and the old version may no longer work.
-  if (!isUntried && inFlight.some(({ result }) => result.kind === 'doubt' && result.hadPassed))
+  if (!isUntried && inFlight.some(({ result: one }) => one.kind === 'doubt' && one.hadPassed))
     return false
   const wasAway =
     (running === null || !equal(running, facts.id)) &&
@@ -106,7 +106,7 @@ function isRetryAwaited({ facts, wakeup }: RolloutContext, run: Run, bootedMs: n
 export function awaitsDoubt(context: RolloutContext, run: Run): boolean {
   if (context.facts.rollout.rules.turnBy !== 'queue' || run.phase !== 'hold') return false
   if (hasTried(context, run)) return false
-  return resourceHolders(context).length > 0 || smallPlanProgress(context, run).failed.length > 0
+  return nodesWithFindings(context).length > 0 || smallPlanProgress(context, run).failed.length > 0
 }
 
 /**
@@ -130,9 +130,8 @@ export function leavesToOtherCanary(context: RolloutContext): boolean {
   const { turnBy, needsFirstSuccess } = facts.rollout.rules
   if (turnBy !== 'queue' || !needsFirstSuccess) return false
   const run = input.memory.runs[facts.hex]
-  const isCounted = run?.enrolments.some(({ arm, isReporter }) => arm === 'canary' && isReporter)
-  if (run?.phase !== 'filling' || isCounted !== true || input.node.blocksGroup === true)
-    return false
+  const isCanary = run?.enrolments.some((own) => own.arm === 'canary' && own.isReporter)
+  if (run?.phase !== 'filling' || isCanary !== true || input.node.blocksGroup === true) return false
   return !includesId(facts.id, input.self.appliedNow) && hasOtherCanary(context, run)
 }
 
@@ -262,7 +261,7 @@ function smallTurn(context: RolloutContext, run: Run): Place {
   }
   // A node that withdrew because of its host queues again.
   if (context.input.self.member && keepsTurn(context, run) && !hasWithdrawn(run)) {
-    // The result of a second attempt may be what a hold waits for.
+    // The result of a second attempt may be what a block waits for.
     const isOpen = run.phase === 'filling' || (run.phase === 'hold' && hasTried(context, run))
     if (isOpen && awaitsOtherCanary(context, run))
       return { awaits: 'place', text: () => 'waiting for the result of another canary' }

@@ -300,7 +300,7 @@ export interface NetworkFacts {
   /** A node's name, if known. Used only for display. */
   readonly nameOf?: (nodeKey: Bytes) => string | null
   /** Why a node blocks its rollout, if known. Used only for display. */
-  readonly holdOf?: (nodeKey: Bytes) => string | null
+  readonly blockReasonOf?: (nodeKey: Bytes) => string | null
   /** The members whose status says that requests fail, or that a reading is worse, with this release. */
   readonly suspendersOf?: (release: Bytes) => readonly Bytes[]
   /** The version of Upswell that a node reports: empty if it reports none, null if it is unknown. */

@@ -60,7 +60,7 @@ export interface OwnEnrolment {
   readonly restarts?: true
   /** The start of its age: that restart, or when a canary found no record of its upgrade. */
   readonly sinceMs?: number
-  /** A reserve reporter records outcomes but publishes them only if a hold calls it up. */
+  /** A reserve reporter records outcomes but publishes them only if a block calls it up. */
   readonly reserve?: boolean
   /** Bit mask of the metrics with baseline data. `metrics` has their values after the bake. */
   readonly dataMask?: number
@@ -127,11 +127,11 @@ export interface StagedPlanState {
   readonly bakeMs: number | null
   readonly bakeTimes: 1 | 2
   readonly enrolledAtBake: number
-  /** The evidence reached the hold threshold. Cleared when it falls below a third of that. */
+  /** The evidence reached the block threshold. Cleared when it falls below a third of that. */
   readonly held: boolean
-  /** Open membership: when evidence first held the release. The hold ends after `openHold`. */
+  /** Open membership: when evidence first blocked the release. The block ends after `openHold`. */
   readonly openHeldMs?: number
-  /** Reserve reporters are called up because the stage has been held for one bake. */
+  /** Reserve reporters are called up because the stage has been blocked for one bake. */
   readonly reservesActive?: boolean
   /** A single node upgrades first, for example because no shadow passed. */
   readonly solo: boolean

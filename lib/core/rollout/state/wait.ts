@@ -9,7 +9,7 @@ export type Suspension =
   | { readonly kind: 'start-time'; readonly leftMs: number }
   | { readonly kind: 'brake' | 'expired-trust' | 'condition'; readonly text: string }
 
-/** How the signers can end a hold that failures have caused in an open network. */
+/** How the signers can end a block that failures have caused in an open network. */
 export interface WaysOut {
   /** What lets the rollout go on: the end of a pause, a `widen`, or a `resume` for another attempt. */
   readonly next: 'unpause' | 'widen' | 'retry' | null
@@ -79,7 +79,7 @@ export type Wait =
   | { readonly kind: 'widen'; readonly stage: number }
   /** The first node has passed, and the plan observes it for `forMs` more. */
   | { readonly kind: 'first-stage'; readonly forMs: number; readonly leftMs: number }
-  /** Failures hold the rollout of an open network. `isRetried`: a second attempt may still end that. */
+  /** Failures block the rollout of an open network. `isRetried`: a second attempt may still end that. */
   | ({ readonly kind: 'signers'; readonly isRetried: boolean } & WaysOut)
   /** The node has only a mirror. It installs the release after `leftMs`, or else after a verdict. */
   | { readonly kind: 'mirror'; readonly leftMs: number | null }

@@ -4,7 +4,7 @@ import { isOtaError, attempt } from '../../base/errors.ts'
 import { channelsMax, trustForksMax } from '../../base/limits.ts'
 import type { Statement } from '../../records/authority/statement.ts'
 import type { StatementStatus } from '../state/statement-status.ts'
-import type { TrustState, HeldStatement } from '../state/trust-state.ts'
+import type { TrustState, RetainedStatement } from '../state/trust-state.ts'
 import { countUnderCurrent } from '../state/evaluate-statement.ts'
 import type { ParsedStatement, KnownRelease } from '../state/known-statement.ts'
 import { Ledger } from '../state/ledger.ts'
@@ -136,7 +136,7 @@ export class Admission {
 
   #toResult(
     { id, before, merged }: Change,
-    held: HeldStatement,
+    held: RetainedStatement,
     isHeld: boolean,
     alarm: Code | null = null
   ): AdmissionResult {
@@ -178,7 +178,7 @@ export const evicted = {
 interface Change {
   readonly hex: string
   readonly id: Bytes
-  readonly before: HeldStatement | null
+  readonly before: RetainedStatement | null
   readonly merged: MergedSignatures
 }
 
@@ -245,7 +245,11 @@ function channelEnd(releases: readonly KnownRelease[], channel: string): number 
   return lowerBound(releases, ({ body }) => body.channel <= channel)
 }
 
-function unchanged(before: HeldStatement, merged: MergedSignatures, id: Bytes): AdmissionResult {
+function unchanged(
+  before: RetainedStatement,
+  merged: MergedSignatures,
+  id: Bytes
+): AdmissionResult {
   if (before.status.tag !== 'pending') return { tag: 'known', id }
   const { code, message } = refineError(before.status, merged)
   return { ...before.status, code, message, id, isNew: false }

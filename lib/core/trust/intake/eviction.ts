@@ -7,7 +7,7 @@ import {
   releasesKeptMax,
   releasesOfferedMin
 } from '../../base/limits.ts'
-import type { TrustState, HeldStatement } from '../state/trust-state.ts'
+import type { TrustState, RetainedStatement } from '../state/trust-state.ts'
 import type {
   ParsedStatement,
   KnownControl,
@@ -195,7 +195,7 @@ function protectedReleases(trustState: TrustState): ReadonlySet<string> {
 }
 
 /** Eviction order. Null if never evicted, or only as the oldest release of its channel. */
-function evictionRank(held: HeldStatement, trustState: TrustState): number | null {
+function evictionRank(held: RetainedStatement, trustState: TrustState): number | null {
   const { parsed, status } = held
   switch (parsed.tag) {
     case 'trust':
@@ -224,7 +224,7 @@ function evictionRank(held: HeldStatement, trustState: TrustState): number | nul
 }
 
 /** A former enroller's record is needed until a successor has taken over its keys and invites. */
-function isNeededKeyPart({ parsed, status }: HeldStatement, trustState: TrustState): boolean {
+function isNeededKeyPart({ parsed, status }: RetainedStatement, trustState: TrustState): boolean {
   const part = keyPartOf(parsed)
   if (part === null || status.tag === 'admitted') return part !== null
   const rotated = trustState.trust === null ? [] : rotatedKeysOf(trustState.trust.body)

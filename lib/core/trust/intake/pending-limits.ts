@@ -1,6 +1,6 @@
 import { compare, toHex } from '../../base/bytes.ts'
 import { pendingPerKeyMax } from '../../base/limits.ts'
-import type { HeldStatement } from '../state/trust-state.ts'
+import type { RetainedStatement } from '../state/trust-state.ts'
 import { countUnderCurrent } from '../state/evaluate-statement.ts'
 import type { Ledger } from '../state/ledger.ts'
 import { unlinkedAncestors } from '../state/unlinked-ancestors.ts'
@@ -15,7 +15,7 @@ import { issuedMs } from './eviction.ts'
 export function excessPending(ledger: Ledger): ReadonlySet<string> {
   const { trust } = ledger
   const drop = new Set<string>(ledger.waiting)
-  const byKey = new Map<string, HeldStatement[]>()
+  const byKey = new Map<string, RetainedStatement[]>()
   for (const hex of ledger.waiting) {
     const entry = ledger.held.get(hex)
     if (entry === undefined || entry.status.tag === 'refused' || trust === null) continue
@@ -35,6 +35,6 @@ export function excessPending(ledger: Ledger): ReadonlySet<string> {
   return drop
 }
 
-function newestFirst(a: HeldStatement, b: HeldStatement): number {
+function newestFirst(a: RetainedStatement, b: RetainedStatement): number {
   return issuedMs(b.parsed) - issuedMs(a.parsed) || compare(a.parsed.known.id, b.parsed.known.id)
 }

@@ -8,7 +8,7 @@ import type { Floor } from '../../records/authority/common-fields.ts'
 import type { KnownControl, KnownRelease } from '../state/known-statement.ts'
 import { compareOrder } from '../state/release-order.ts'
 import { countSigners, hasQuorum } from '../state/quorum.ts'
-import { namedTrust, findHeldRelease } from '../state/derive-state.ts'
+import { namedTrust, findStoredRelease } from '../state/derive-state.ts'
 import { isImmediate } from '../../records/authority/pace-extension.ts'
 
 export interface Permission {
@@ -45,7 +45,7 @@ export interface Refusals {
  * release is not held, every refusal that names it applies.
  */
 export function refusals(trustState: TrustState, releaseId: Bytes): Refusals {
-  const release = findHeldRelease(trustState, releaseId)
+  const release = findStoredRelease(trustState, releaseId)
   const applicable = activeRefusals(trustState).filter(
     ({ body }) => equal(body.release, releaseId) && appliesTo(body.head.trustVersion, release)
   )
@@ -172,5 +172,5 @@ function setsFloor(trustState: TrustState, { id, body, signers }: KnownRelease):
 
 function floorRelease(trustState: TrustState, floor: Floor, self: Bytes): KnownRelease | null {
   if (floor.tag === 'none') return null
-  return findHeldRelease(trustState, floor.tag === 'self' ? self : floor.id)
+  return findStoredRelease(trustState, floor.tag === 'self' ? self : floor.id)
 }

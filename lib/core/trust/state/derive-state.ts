@@ -1,6 +1,6 @@
 /** Derives a trust state from a set of statements, and provides basic lookups on it. */
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
-import type { TrustStateInput, TrustState, HeldStatement } from './trust-state.ts'
+import type { TrustStateInput, TrustState, RetainedStatement } from './trust-state.ts'
 import { findTrust, walkChain, type Checkpoint } from './chain.ts'
 import { evaluateStatement } from './evaluate-statement.ts'
 import type {
@@ -46,7 +46,7 @@ export function deriveTrustState(input: TrustStateInput): TrustState {
       : []
   )
   const context = { ...base, retirements }
-  const all = entries.map(([hex, item]): [string, HeldStatement] => [
+  const all = entries.map(([hex, item]): [string, RetainedStatement] => [
     hex,
     withStatus(item, context)
   ])
@@ -79,7 +79,7 @@ export function advanceChain(trustState: TrustState): TrustState | null {
 export function withStatus(
   { parsed, settled }: StatementItem,
   context: EvaluationContext
-): HeldStatement {
+): RetainedStatement {
   const status = evaluateStatement({ parsed, settled }, context)
   const isQuorate = status.tag === 'admitted' || status.tag === 'kept'
   return { parsed, settled: settled || isQuorate, status }
@@ -103,7 +103,7 @@ function startingTrustId({ network, checkpoint, adopted }: TrustStateInput): Byt
 
 type InForce = Pick<TrustState, 'releases' | 'controls' | 'eras' | 'revokes' | 'lifted'>
 
-function collectInForce(held: ReadonlyMap<string, HeldStatement>): InForce {
+function collectInForce(held: ReadonlyMap<string, RetainedStatement>): InForce {
   const releases: KnownRelease[] = []
   const controls: KnownControl[] = []
   const eras: KnownEra[] = []
@@ -141,13 +141,13 @@ export function isTrustExpired({ trust }: TrustState, nowMs: number): boolean {
 }
 
 /** Finds a held release regardless of its status, as a node may still be running it. */
-export function findHeldRelease(trustState: TrustState, id: Bytes): KnownRelease | null {
+export function findStoredRelease(trustState: TrustState, id: Bytes): KnownRelease | null {
   const parsed = trustState.held.get(toHex(id))?.parsed
   return parsed?.tag === 'release' ? parsed.known : null
 }
 
 /** Every stored release, with or without a quorum. */
-export function heldReleases({ held }: TrustState): readonly KnownRelease[] {
+export function storedReleases({ held }: TrustState): readonly KnownRelease[] {
   return [...held.values()].flatMap(({ parsed }) =>
     parsed.tag === 'release' ? [parsed.known] : []
   )

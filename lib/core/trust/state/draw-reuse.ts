@@ -1,5 +1,5 @@
 import { equal, toHex } from '../../base/bytes.ts'
-import type { HeldStatement } from './trust-state.ts'
+import type { RetainedStatement } from './trust-state.ts'
 import { findTrust } from './chain.ts'
 import { checkDraws } from './release-draw.ts'
 import type { KnownRelease } from './known-statement.ts'
@@ -7,7 +7,7 @@ import { compareOrder } from './release-order.ts'
 import { countSigners, hasQuorum } from './quorum.ts'
 import type { EvaluationContext } from './statement-status.ts'
 
-type Entry = [string, HeldStatement]
+type Entry = [string, RetainedStatement]
 
 /**
  * If two releases use one draw number, marks the one with the higher (epoch, seq, channel, id) as
@@ -38,7 +38,7 @@ export function markReusedDraws(entries: readonly Entry[], context: EvaluationCo
 /** A number is spent once a release has all values and a quorum, now or under its own trust. */
 function hasDrawn(
   known: KnownRelease,
-  { status, settled }: HeldStatement,
+  { status, settled }: RetainedStatement,
   { chain }: EvaluationContext
 ): boolean {
   if (status.tag === 'admitted' || settled) return true

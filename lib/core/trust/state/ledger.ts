@@ -1,5 +1,5 @@
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
-import type { TrustState, HeldStatement } from './trust-state.ts'
+import type { TrustState, RetainedStatement } from './trust-state.ts'
 import type { Checkpoint } from './chain.ts'
 import { evaluateStatement } from './evaluate-statement.ts'
 import type {
@@ -37,7 +37,7 @@ export class Ledger implements TrustState {
   trust: KnownTrust | null = null
   trusts: readonly KnownTrust[] = []
   fork: readonly KnownTrust[] = []
-  held = new Map<string, HeldStatement>()
+  held = new Map<string, RetainedStatement>()
   releases: KnownRelease[] = []
   controls: KnownControl[] = []
   eras: KnownEra[] = []
@@ -99,7 +99,7 @@ export class Ledger implements TrustState {
   }
 
   /** Adds or replaces a statement under its hex id and returns it with its status. */
-  put(hex: string, parsed: ParsedStatement): HeldStatement {
+  put(hex: string, parsed: ParsedStatement): RetainedStatement {
     const before = this.held.get(hex)
     const item: StatementItem = { parsed, settled: before?.settled ?? false }
     if (parsed.tag === 'trust' || isRetirement(parsed)) {
@@ -125,7 +125,7 @@ export class Ledger implements TrustState {
   }
 
   /** Evaluates a statement without storing it. */
-  preview(parsed: ParsedStatement): HeldStatement {
+  preview(parsed: ParsedStatement): RetainedStatement {
     const item: StatementItem = { parsed, settled: false }
     return { ...item, status: evaluateStatement(item, this.#context()) }
   }
@@ -151,7 +151,7 @@ export class Ledger implements TrustState {
 
   #updateDrawGroup(drawNumber: number): void {
     const context = this.#context()
-    const group: [string, HeldStatement][] = []
+    const group: [string, RetainedStatement][] = []
     for (const [hex, entry] of this.held) {
       if (entry.parsed.tag !== 'release' || entry.parsed.known.body.drawNumber !== drawNumber)
         continue
@@ -160,7 +160,7 @@ export class Ledger implements TrustState {
     for (const [hex, entry] of markReusedDraws(group, context)) this.#set(hex, entry)
   }
 
-  #set(hex: string, entry: HeldStatement): void {
+  #set(hex: string, entry: RetainedStatement): void {
     this.#unset(hex)
     this.#snapshot = null
     this.held.set(hex, entry)
@@ -230,7 +230,7 @@ export class Ledger implements TrustState {
     this.held.forEach((entry, hex) => this.#track(hex, entry))
   }
 
-  #track(hex: string, entry: HeldStatement): void {
+  #track(hex: string, entry: RetainedStatement): void {
     const { parsed } = entry
     if (isWaiting(entry)) this.waiting.add(hex)
     else this.settledBytes += sizeOf(parsed)
@@ -240,7 +240,7 @@ export class Ledger implements TrustState {
 
 const reusableLedgers = new WeakMap<TrustState, Ledger>()
 
-function isWaiting({ settled, status }: HeldStatement): boolean {
+function isWaiting({ settled, status }: RetainedStatement): boolean {
   return !settled && status.tag !== 'admitted' && status.tag !== 'kept'
 }
 

@@ -21,7 +21,7 @@ import type {
 import type { StatementItem, StatementStatus } from './statement-status.ts'
 
 /** A statement this node holds, with its current status. */
-export interface HeldStatement extends StatementItem {
+export interface RetainedStatement extends StatementItem {
   readonly status: StatementStatus
 }
 
@@ -58,5 +58,5 @@ export interface TrustState {
   /** Hex ids lifted by a resume. Lifting is permanent. */
   readonly lifted: ReadonlySet<string>
   /** All statements by hex id, including those pending or kept as proof. */
-  readonly held: ReadonlyMap<string, HeldStatement>
+  readonly held: ReadonlyMap<string, RetainedStatement>
 }

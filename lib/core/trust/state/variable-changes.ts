@@ -71,22 +71,22 @@ export function obsoleteChanges(state: Held): readonly string[] {
   })
 }
 
-interface HeldChange {
+interface StoredChange {
   readonly known: KnownChange
   readonly isAdmitted: boolean
   /** A raised epoch ends what removed keys have signed, for nodes that have applied it too. */
   readonly isOfThisEpoch: boolean
 }
 
-function heldByChannel({ held, trust }: Held): ReadonlyMap<string, readonly HeldChange[]> {
-  const all: HeldChange[] = []
+function heldByChannel({ held, trust }: Held): ReadonlyMap<string, readonly StoredChange[]> {
+  const all: StoredChange[] = []
   for (const { parsed, settled, status } of held.values()) {
     if (parsed.tag !== 'variables' || !settled) continue
     const named = held.get(toHex(parsed.known.body.head.trustId))?.parsed
     const isOfThisEpoch = named?.tag === 'trust' && named.known.body.epoch === trust?.body.epoch
     all.push({ known: parsed.known, isAdmitted: status.tag === 'admitted', isOfThisEpoch })
   }
-  const byChannel = new Map<string, HeldChange[]>()
+  const byChannel = new Map<string, StoredChange[]>()
   for (const change of all.toSorted((a, b) => oldestFirst(a.known, b.known))) {
     const { channel } = change.known.body
     byChannel.set(channel, [...(byChannel.get(channel) ?? []), change])
@@ -140,7 +140,7 @@ function neededBy({ body }: KnownChange): readonly string[] {
   return body.earlier.filter(({ verdict }) => verdict !== 'failed').map(({ ref }) => toHex(ref))
 }
 
-function summarise(held: readonly HeldChange[]): ChannelChanges {
+function summarise(held: readonly StoredChange[]): ChannelChanges {
   const changes = held.filter(({ isAdmitted }) => isAdmitted).map(({ known }) => known)
   const verdicts = statedVerdicts(changes)
   const passed = changes.filter((known) => verdicts.get(changeRef(known)) === 'passed')

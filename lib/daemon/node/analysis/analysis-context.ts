@@ -28,7 +28,7 @@ import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.t
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
 import type { AnalysisContext } from '../../../core/rollout/analysis/blame.ts'
 import { widenedToAllMs } from '../../../core/trust/queries/release-permission.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { KnownStatus } from '../../../net/gossip/status/status-table.ts'
@@ -62,7 +62,7 @@ const signalsOfKind: Readonly<Record<FindingKind, readonly BlameSignal[]>> = {
 }
 
 export function analysisContext(attempt: Attempt, sources: Sources): AnalysisContext {
-  const known = findHeldRelease(sources.trustState, fromZ32(attempt.release))
+  const known = findStoredRelease(sources.trustState, fromZ32(attempt.release))
   const policy = known?.body.policy
   const rules = policy && planRules(policy)
   const kinds = [...acceptedFindingsOf(policy?.ext ?? []), ...acceptedByWiden(attempt, sources)]
@@ -121,7 +121,7 @@ export function rollbackCheckOf(
   if (attempt === null || ownUpgrade?.release !== attempt.release) return null
   const { release, previous, analysis } = attempt
   const { trustState, members } = fleetOf(services)
-  const policy = findHeldRelease(trustState, fromZ32(release))?.body.policy
+  const policy = findStoredRelease(trustState, fromZ32(release))?.body.policy
   if (policy === undefined || !isCheckedRollback(policy)) return null
   if (release !== executor.state.pointer?.release || isCompleted(release)) return null
   const others = members().filter(

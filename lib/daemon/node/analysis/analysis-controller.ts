@@ -50,7 +50,7 @@ import { analysisView, describeQuestion } from '../../../core/rollout/analysis/v
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
 import type { RollbackCheck } from '../../../core/rollout/analysis/checks/requests/rollback-check.ts'
 import { precedentOf } from '../../../core/rollout/progress/pace.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { AppFacts, Trial } from '../../../core/variables/trial.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
@@ -85,7 +85,7 @@ import { noTraffic, TrafficSampler } from './traffic-sampler.ts'
 import { TrialAnalyser } from './trial-analyser.ts'
 import { TurnKeeper } from './turn-keeper.ts'
 import { VerifyRunner } from './verify-runner.ts'
-import { holdOf } from '../../../core/rollout/analysis/checks/list.ts'
+import { blockReasonOf } from '../../../core/rollout/analysis/checks/list.ts'
 
 /** How often the baseline is sampled and saved while no analysis runs. */
 const idleSampleMs = 30 * SECOND
@@ -531,7 +531,8 @@ export class AnalysisController {
     const { view } = this
     if (view === null) return
     const isServing = view.release === executor.state.pointer?.release
-    const wasBlocking = isServing && before?.release === view.release && !!holdOf(before.analysis)
+    const wasBlocking =
+      isServing && before?.release === view.release && !!blockReasonOf(before.analysis)
     const recorder = { ...ports, traffic: this.#traffic, home: services.deployer.home.path }
     if (next !== null) await recordFinding(recorder, next, view, wasBlocking)
     const { release, attempt, text, decidedBy: row } = view
@@ -580,7 +581,7 @@ export class AnalysisController {
 
   #policy(release: string): Policy | null {
     const { trustState } = this.#deps.services.authority
-    return findHeldRelease(trustState, fromZ32(release))?.body.policy ?? null
+    return findStoredRelease(trustState, fromZ32(release))?.body.policy ?? null
   }
 
   /** A command that already fails with the present values says nothing about new ones. */

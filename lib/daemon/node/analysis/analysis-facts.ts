@@ -8,11 +8,11 @@ import {
   awaitsVerification,
   type Analysis
 } from '../../../core/rollout/analysis/analysis.ts'
-import { awaitsContact, cutOffHold } from '../../../core/rollout/analysis/checks/cut-off.ts'
+import { awaitsContact, cutOffBlock } from '../../../core/rollout/analysis/checks/cut-off.ts'
 import { abstains, delaysHotfix } from '../../../core/rollout/analysis/checks/declared/checks.ts'
 import {
   declaredProblem,
-  standstillHold
+  standstillBlock
 } from '../../../core/rollout/analysis/checks/declared/text.ts'
 import {
   describeComparison,
@@ -27,18 +27,18 @@ import { isFailingGrossly } from '../../../core/rollout/analysis/checks/requests
 import { analysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 import { earlierCopies, isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { RollbackCheck } from '../../../core/rollout/analysis/checks/requests/rollback-check.ts'
-import { holdOf, describeFinding } from '../../../core/rollout/analysis/checks/list.ts'
+import { blockReasonOf, describeFinding } from '../../../core/rollout/analysis/checks/list.ts'
 
 type AnalysisFacts = NonNullable<NodeFacts['analysis']>
 
 /** The release, if it is a rollback. */
 function findRollback(trustState: TrustState, release: string): KnownRelease | null {
-  const known = findHeldRelease(trustState, fromZ32(release))
+  const known = findStoredRelease(trustState, fromZ32(release))
   return known !== null && isRollbackRelease(trustState, known) ? known : null
 }
 
@@ -73,12 +73,12 @@ export function analysisFacts(
 ): AnalysisFacts {
   const { analysis } = attempt
   const release = fromZ32(attempt.release)
-  const policy = findHeldRelease(trustState, release)?.body.policy
-  const block = standstillHold(analysis) ?? cutOffHold(analysis)
+  const policy = findStoredRelease(trustState, release)?.body.policy
+  const block = standstillBlock(analysis) ?? cutOffBlock(analysis)
   const facts = {
     release,
     state: blocksByReport(attempt, trustState) ? ('not-measured' as const) : analysis.state,
-    hold: holdOf(analysis) ?? block,
+    hold: blockReasonOf(analysis) ?? block,
     blocksAtOnce: block !== null,
     abstains: abstains(analysis),
     isCheckingWorkers:
@@ -122,7 +122,7 @@ export function withComparison(
 ): RiseView & Pick<Diagnosis, 'compared'> {
   if (attempt === null) return { ...rise, compared: null }
   const { release, analysis } = attempt
-  const policy = findHeldRelease(trustState, fromZ32(release))?.body.policy
+  const policy = findStoredRelease(trustState, fromZ32(release))?.body.policy
   // A rollback may be slower and may lack routes, so only its findings count, and no doubt.
   const settings = policy && !findRollback(trustState, release) ? analysisSettings(policy) : null
   const isShared = settings !== null && looksWorseAfterRollback(analysis, settings)
@@ -170,7 +170,7 @@ export function milestoneOf(attempt: Attempt | null): string {
     attempt.analysis.declared?.standstill,
     attempt.analysis.declared?.worse?.name,
     attempt.analysis.waitedMs !== null && attempt.analysis.decidedBy,
-    holdOf(attempt.analysis) !== null,
+    blockReasonOf(attempt.analysis) !== null,
     attempt.analysis.question !== null
   ].join()
 }

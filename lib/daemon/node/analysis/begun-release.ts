@@ -6,7 +6,7 @@ import type { PoolView } from '../../../core/evidence/pool-view.ts'
 import { isWithdrawn, type Reporter } from '../../../core/evidence/reports/reporter.ts'
 import { dateOf } from '../../../core/rollout/state/failures.ts'
 import { resumeNumber } from '../../../core/trust/queries/release-permission.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { admittedReleases } from '../../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
@@ -28,7 +28,7 @@ export interface BegunRelease {
 /** The newest release after `running` that this node or another canary has begun, or null. */
 export function findBegunRelease(running: string, sources: Sources): BegunRelease | null {
   const { trustState, persisted } = sources
-  const current = findHeldRelease(trustState, fromZ32(running))
+  const current = findStoredRelease(trustState, fromZ32(running))
   for (const { id } of current ? admittedReleases(trustState, current.body.channel) : []) {
     const release = toZ32(id)
     if (release === running) break

@@ -6,7 +6,7 @@ import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { NodePorts } from '../dependencies.ts'
 import { saveLastRegression } from './last-regression.ts'
-import { holdOf } from '../../../core/rollout/analysis/checks/list.ts'
+import { blockReasonOf } from '../../../core/rollout/analysis/checks/list.ts'
 import { quotedErrors } from '../../../core/rollout/analysis/view.ts'
 
 interface Recorder extends Pick<NodePorts, 'clock' | 'disk' | 'log'> {
@@ -26,7 +26,8 @@ export async function recordFinding(
 ): Promise<void> {
   // The host records a failure of the `verify` command, with that command's output.
   if (analysis.finding?.kind === 'verify') return
-  const message = analysis.state === 'regressed' ? (view.finding ?? view.text) : holdOf(analysis)
+  const message =
+    analysis.state === 'regressed' ? (view.finding ?? view.text) : blockReasonOf(analysis)
   const isRetracted = wasBlocking || (analysis.state === 'passed' && analysis.attempt > 1)
   if (message === null && !isRetracted) return
   const failure =

@@ -6,7 +6,7 @@ import type { NodePace } from '../../../core/records/node-pace.ts'
 import type { Canary } from '../../../core/rollout/analysis/driver.ts'
 import { awaitedEvidence, recentRequestRate } from '../../../core/rollout/analysis/progress.ts'
 import { analysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 
@@ -21,7 +21,7 @@ export function trafficPace(
   if (op?.state === 'migrated' || op?.state === 'shadow')
     return { requestsPerHour, awaits: { kind: 'shadow', requests: 0, needed: 0, leftMs: null } }
   const isRunning = attempt !== null && attempt.release === pointer?.release
-  const policy = isRunning && findHeldRelease(trustState, fromZ32(attempt.release))?.body.policy
+  const policy = isRunning && findStoredRelease(trustState, fromZ32(attempt.release))?.body.policy
   if (!policy) return { requestsPerHour, awaits: null }
   const awaits = awaitedEvidence(attempt.analysis, analysisSettings(policy), rate)
   // A hotfix or a rollback does not wait for traffic.

@@ -7,9 +7,9 @@ import type { Clock } from '../../../core/base/ports.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { firstInstallFailure, mayRequestRetry } from '../../../core/cutover/quarantine.ts'
-import { heldReason } from '../../../core/cutover/guard/member-failure.ts'
+import { pendingReason } from '../../../core/cutover/guard/member-failure.ts'
 import { aboutToHaltText } from '../../../core/rollout/decide/turn.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
@@ -217,7 +217,7 @@ function mayBeRoutine(
   id: Bytes,
   { now, skipWindow }: ApplyOptions
 ): boolean {
-  const policy = findHeldRelease(authorityInput.trustState, id)?.body.policy
+  const policy = findStoredRelease(authorityInput.trustState, id)?.body.policy
   const needsApproval =
     [options, policy?.mode].some((mode) => mode?.level !== 'auto' || mode.consent === 'ask') ||
     policy?.plan.stages.some(({ approve }) => approve === 2) === true
@@ -231,8 +231,8 @@ async function endObstacle(
   { authorityInput }: NodeSnapshot
 ): Promise<void> {
   const { op } = executor.state
-  const kind = findHeldRelease(authorityInput.trustState, fromZ32(release))?.body.kind
-  if (heldReason(executor.state) !== null) await executor.dispatch({ tag: 'keep' })
+  const kind = findStoredRelease(authorityInput.trustState, fromZ32(release))?.body.kind
+  if (pendingReason(executor.state) !== null) await executor.dispatch({ tag: 'keep' })
   else if (op?.state === 'stuck' && op.release === release && kind !== undefined)
     await executor.dispatch({ tag: 'set-target', release, kind })
 }

@@ -1,8 +1,12 @@
 /** Watches the group while this member fails or has to undo a release, and acts on what it learns. */
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import { heldReason, isFailing, runsOutageFix } from '../../../core/cutover/guard/member-failure.ts'
-import { heldTrialVerdict } from '../../../core/cutover/edges/held-failure.ts'
+import {
+  pendingReason,
+  isFailing,
+  runsOutageFix
+} from '../../../core/cutover/guard/member-failure.ts'
+import { pendingTrialVerdict } from '../../../core/cutover/edges/pending-failure.ts'
 import { isBefore, isRestartOp } from '../../../core/cutover/edges/operation.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import { countMembers, type GroupView } from '../../../core/cutover/guard/group-view.ts'
@@ -39,7 +43,7 @@ interface OutageMonitorDeps {
   readonly view: (isNeeded: boolean) => GroupView | null
   /** Whether the operator's hooks choose the moment of an upgrade, as at a block height. */
   readonly hasHook: () => boolean
-  readonly wasHeldByHook: (release: string) => boolean
+  readonly wasDelayedByHook: (release: string) => boolean
   readonly missesMember: () => boolean
   readonly hasFailedProbe: () => boolean
 }
@@ -103,7 +107,7 @@ export class OutageMonitor {
     // It is not declared unhealthy yet, or has exceeded `maxPause` while starting.
     const isUnready = isServing
       ? this.#deps.hasFailedProbe()
-      : status === 'starting' && heldReason(state) !== null
+      : status === 'starting' && pendingReason(state) !== null
     const isNeeded =
       isUnready ||
       isFailing(status) ||
@@ -128,7 +132,7 @@ export class OutageMonitor {
     // At a block height, the hook can agree before the old program has failed a probe.
     const isFix =
       (fails && (this.outage.wasDown || this.#deps.hasHook())) ||
-      this.#deps.wasHeldByHook(op.release)
+      this.#deps.wasDelayedByHook(op.release)
     if (isFix === persisted.fixes.includes(op.release)) return
     const installed = persisted.fixes.filter((release) => release === pointer?.release)
     await executor.persist({ ...persisted, fixes: isFix ? [...installed, op.release] : installed })
@@ -161,7 +165,7 @@ export class OutageMonitor {
 
   /** It is repeated until the guard permits the stop. */
   #trialEvent(): Event | null {
-    return heldTrialVerdict(this.#deps.state()) === null ? null : { tag: 'roll-back-trial' }
+    return pendingTrialVerdict(this.#deps.state()) === null ? null : { tag: 'roll-back-trial' }
   }
 
   /** An abort's rollbacks are spread over minutes, which only prolongs an outage. */

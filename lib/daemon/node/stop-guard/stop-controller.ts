@@ -144,7 +144,7 @@ export class StopController {
       view: (isNeeded) => (isNeeded ? this.watchGroup() : this.#watch.view),
       hasFailedProbe: () => port.hasFailedProbe(),
       missesMember: () => this.canary.missesMember,
-      wasHeldByHook: (release) => this.#hook.hasHeld(release),
+      wasDelayedByHook: (release) => this.#hook.hasHeld(release),
       hasHook: () => port.hook?.isAskedWhileFailing === true
     })
     this.#health = new HealthTimer(ports.clock, deps.state, port)

@@ -17,7 +17,7 @@ import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import type { Observation } from '../../../core/records/observation.ts'
 import type { FindingKind } from '../../../core/records/status-reason.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { compareToInstalled } from '../../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import { isRegressionOpen } from '../../../core/rollout/analysis/types.ts'
@@ -248,7 +248,7 @@ export class FaultMonitor {
   }
 
   #bodyOf(release: string) {
-    return findHeldRelease(this.#deps.authority.trustState, fromZ32(release))?.body
+    return findStoredRelease(this.#deps.authority.trustState, fromZ32(release))?.body
   }
 
   #since(steadyMs: number): number {

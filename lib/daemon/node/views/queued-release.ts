@@ -2,7 +2,7 @@
 import { equal } from '../../../core/base/bytes.ts'
 import { describeQueueWait } from '../../../core/rollout/decide/rollout-view.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
 import type { NodeSnapshot } from './snapshot.ts'
 import type { QueuedView } from './views.ts'
@@ -15,7 +15,7 @@ export function queueText(
   const isQueued = decision?.view.queued.some((other) => equal(other, id)) ?? false
   const live = decision?.view.release ?? null
   const blocking =
-    isQueued && live !== null ? findHeldRelease(authorityInput.trustState, live) : null
+    isQueued && live !== null ? findStoredRelease(authorityInput.trustState, live) : null
   if (decision === null || blocking === null) return null
   return describeQueueWait(blocking, decision.memory, authorityInput, decision.view.next)
 }
@@ -24,7 +24,7 @@ export function queueText(
 export function queuedView(snapshot: NodeSnapshot): QueuedView | null {
   const { decision, authorityInput, state } = snapshot
   const id = decision?.view.queued.at(-1) ?? null
-  const known = id === null ? null : findHeldRelease(authorityInput.trustState, id)
+  const known = id === null ? null : findStoredRelease(authorityInput.trustState, id)
   const text = known === null ? null : queueText(snapshot, known)
   if (known === null || text === null) return null
   const release = toZ32(known.id)

@@ -16,7 +16,7 @@ import {
 import type { Decision } from '../../../core/rollout/state/decision.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { hasOpenConflict } from '../../../core/trust/state/release-order.ts'
-import { isTrustExpired, findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { isTrustExpired, findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import { refusals } from '../../../core/trust/queries/release-permission.ts'
 import { approvalsView } from '../../../core/rollout/approval/summary.ts'
@@ -105,7 +105,7 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
 function approvalView(snapshot: NodeSnapshot): Pick<StatusView, 'awaitsApproval'> {
   const { authorityInput, decision, options, persisted, state } = snapshot
   const { trustState } = authorityInput
-  const next = decision?.about && findHeldRelease(trustState, decision.about)
+  const next = decision?.about && findStoredRelease(trustState, decision.about)
   if (!next || state.pointer === null || options.level === 'notify') return {}
   const release = toZ32(next.id)
   const isOut = includesId(next.id, decision.halted) || snapshot.overrides.skipped.includes(release)
@@ -127,7 +127,7 @@ export function withProbeFault(status: StatusView, parts: readonly PartFault[]):
 
 function releaseView(trustState: TrustState, name: string | null): ReleaseView | null {
   if (name === null) return null
-  const known = findHeldRelease(trustState, fromZ32(name))
+  const known = findStoredRelease(trustState, fromZ32(name))
   // The installed release may predate every retained statement.
   if (known === null) return { release: name, label: '', epoch: 0, seq: 0 }
   const { label, epoch, seq } = known.body
@@ -180,7 +180,7 @@ function rolloutView(
   if (view.release === null) return null
   return {
     release: toZ32(view.release),
-    label: findHeldRelease(input.trustState, view.release)?.body.label ?? '',
+    label: findStoredRelease(input.trustState, view.release)?.body.label ?? '',
     phase: view.phase,
     aborted: refusals(input.trustState, view.release).aborted.length > 0,
     stage: view.stage,

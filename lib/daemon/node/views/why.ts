@@ -21,7 +21,7 @@ import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { releaseSeed } from '../../../core/trust/state/release-draw.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { compareToInstalled } from '../../../core/trust/state/release-order.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import { mayRequestRetry } from '../../../core/cutover/quarantine.ts'
 import { drawProof } from '../../../core/trust/queries/draw-proof.ts'
@@ -42,7 +42,7 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
   const id = requested ?? decision?.about ?? null
   if (decision === null || id === null) return explainNoUpgrade(trustState, decision)
   const release = toZ32(id)
-  const known = findHeldRelease(trustState, id)
+  const known = findStoredRelease(trustState, id)
   const label = known?.body.label ?? ''
   const isNext = decision.about !== null && equal(decision.about, id)
   const evaluated = isNext ? decision.conditions : staticConditions(snapshot, known)
@@ -262,7 +262,7 @@ function explainNoUpgrade(trustState: TrustState, decision: NodeSnapshot['decisi
   }
   if (decision?.act.tag === 'rollback') {
     const { release, why, atMs } = decision.act
-    const label = findHeldRelease(trustState, release)?.body.label ?? 'its release'
+    const label = findStoredRelease(trustState, release)?.body.label ?? 'its release'
     const sentence = `waiting: ${label} was ${why}, and this node is about to roll it back`
     return { ...none, nextAtMs: atMs, sentence }
   }
@@ -393,7 +393,7 @@ function orderCondition(
   known: KnownRelease
 ): ConditionView {
   const running =
-    state.pointer && findHeldRelease(authorityInput.trustState, fromZ32(state.pointer.release))
+    state.pointer && findStoredRelease(authorityInput.trustState, fromZ32(state.pointer.release))
   const isOlder = running ? compareToInstalled(known.body, running.body) < 0 : false
   const text = isOlder ? 'older than the running release' : 'not older'
   return { id: 'order', ok: !isOlder, text }

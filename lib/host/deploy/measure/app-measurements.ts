@@ -21,7 +21,7 @@ import { readOtaJson } from '../spec/runspec.ts'
 import { readLastError, readLogEnd } from '../diagnostics/log-end.ts'
 import type { TestRunner } from '../health/test-runner.ts'
 import type { ExternalApp, RunCommand } from '../runner/runner.ts'
-import type { MetricScraper, Reading } from './metric-scraper.ts'
+import type { MetricScraper, ScrapeResult } from './metric-scraper.ts'
 import { withInheritedHeaders } from '../../../core/records/ota-json/probes.ts'
 import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
 import { isSelected } from '../spec/processes.ts'
@@ -144,7 +144,7 @@ export class AppMeasurements implements TrafficPort {
   }
 
   /** Takes the readings of a slot at once, without counting them. Null if that is not possible. */
-  async readNow(slot: 'a' | 'b'): Promise<readonly Reading[] | null> {
+  async readNow(slot: 'a' | 'b'): Promise<readonly ScrapeResult[] | null> {
     await this.#startScraper(slot)
     return (await this.#scrapers.get(slot)?.scraper.read({ suggestsSeries: true })) ?? null
   }
@@ -173,7 +173,8 @@ export class AppMeasurements implements TrafficPort {
       assert(commands !== undefined, 'readings from commands have a runner')
       return await commands.exec(app, { release, run: argv, timeoutMs: timeMs }, bounds)
     }
-    const onReadings = (readings: readonly Reading[]): void => this.#addReadings(release, readings)
+    const onReadings = (readings: readonly ScrapeResult[]): void =>
+      this.#addReadings(release, readings)
     const options = { ...this.#deps, slot, endpoint, locate, run, onReadings }
     this.#scrapers.set(slot, { pid, scraper: new MetricScraper(options) })
   }
@@ -184,13 +185,14 @@ export class AppMeasurements implements TrafficPort {
     const { MetricScraper } = await import('./metric-scraper.ts')
     if (signal.aborted) return
     const locate = async () => ({ address: addresses[endpoint.listen ?? ''] ?? '' })
-    const onReadings = (readings: readonly Reading[]): void => this.#addReadings(release, readings)
+    const onReadings = (readings: readonly ScrapeResult[]): void =>
+      this.#addReadings(release, readings)
     const options = { ...this.#deps, slot, endpoint, locate, run, onReadings }
     const scraper = new MetricScraper(options)
     signal.addEventListener('abort', () => scraper.stop())
   }
 
-  #addReadings(release: string, readings: readonly Reading[]): void {
+  #addReadings(release: string, readings: readonly ScrapeResult[]): void {
     this.faults.record(release, readings)
     for (const { metric, value } of readings)
       if (value !== null) this.addMetric({ release, name: metric.name, value })

@@ -56,7 +56,7 @@ export interface ReadFailure {
   readonly isOfCommand?: true
 }
 
-export interface Reading {
+export interface ScrapeResult {
   readonly metric: ScrapedMetric
   /** Null after a failure, and for a counter until it has been read twice. */
   readonly value: number | null
@@ -68,7 +68,7 @@ interface ScraperOptions extends Pick<HomeContext, 'clock' | 'log'> {
   readonly endpoint: MetricsEndpoint
   readonly locate: () => Promise<ScrapeTarget>
   readonly run: RunCommand
-  readonly onReadings: (readings: readonly Reading[]) => void
+  readonly onReadings: (readings: readonly ScrapeResult[]) => void
 }
 
 const commandTimeoutMs = 10 * SECOND
@@ -100,7 +100,7 @@ export class MetricScraper {
    * Takes each reading once. Null if they could not be attributed to this version. With
    * `suggestsSeries`, the output for a missing series lists similar ones.
    */
-  async read({ suggestsSeries = false } = {}): Promise<readonly Reading[] | null> {
+  async read({ suggestsSeries = false } = {}): Promise<readonly ScrapeResult[] | null> {
     const { endpoint, locate } = this.#options
     const target = await locate()
     if (target === 'gone') this.stop()
@@ -139,9 +139,9 @@ export class MetricScraper {
     metric: ScrapedMetric,
     page: Promise<string[] | Error>,
     suggestsSeries: boolean
-  ): Promise<Reading> {
+  ): Promise<ScrapeResult> {
     const { clock, endpoint } = this.#options
-    const failed = (failure: ReadFailure): Reading => ({ metric, value: null, failure })
+    const failed = (failure: ReadFailure): ScrapeResult => ({ metric, value: null, failure })
     const sources = sourcesOf(metric)
     const printed = new Map<MetricSource, number>()
     for (const source of sources) {
@@ -196,7 +196,7 @@ export class MetricScraper {
   }
 
   /** Logs each failure once for as long as it lasts. */
-  #logFailures(readings: readonly Reading[], { address }: PageLocation, page: unknown): void {
+  #logFailures(readings: readonly ScrapeResult[], { address }: PageLocation, page: unknown): void {
     const { log, slot, endpoint } = this.#options
     const missing = readings.flatMap(({ metric, failure }) =>
       failure?.isMissing ? metric.name : []

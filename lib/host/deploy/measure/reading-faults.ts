@@ -1,7 +1,7 @@
 import { evictOldest } from '../../../core/base/collections.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import type { Reading, ReadFailure } from './metric-scraper.ts'
+import type { ScrapeResult, ReadFailure } from './metric-scraper.ts'
 
 /** A reading that failed when it was last taken. */
 export interface ReadingFault extends ReadFailure {
@@ -33,7 +33,7 @@ export class ReadingFaults {
     this.#faults.delete(release)
   }
 
-  record(release: string, readings: readonly Reading[]): void {
+  record(release: string, readings: readonly ScrapeResult[]): void {
     const [nowMs, atMs] = [this.#clock.steadyMs(), this.#clock.wallMs()]
     const before = this.#faults.get(release) ?? []
     const faults = readings.flatMap(({ metric: { name, bad }, failure }) => {

@@ -381,7 +381,7 @@ function failedConnections(): number {
   return Number(values[names.indexOf('AttemptFails')] ?? 0)
 }
 
-type Reading = Omit<Meters, 'pids'>
+type ResourceSample = Omit<Meters, 'pids'>
 
 /**
  * Samples the app's resource use from the jail's `/proc`. A process that lives only between two
@@ -389,7 +389,7 @@ type Reading = Omit<Meters, 'pids'>
  */
 class ResourceMeter {
   readonly #isApp: (pid: number) => boolean
-  readonly #sums = new Map<string, Reading>()
+  readonly #sums = new Map<string, ResourceSample>()
   #peak: Meters = noMeters
 
   constructor(isApp: (pid: number) => boolean) {
@@ -401,7 +401,7 @@ class ResourceMeter {
   }
 
   sample(): void {
-    const now: Reading[] = []
+    const now: ResourceSample[] = []
     for (const pid of listPids()) {
       if (!this.#isApp(pid)) continue
       const found = readProcess(pid)
@@ -435,12 +435,14 @@ export function overLimit(meters: Meters, limits: Limits): string | null {
   return `${name}: ${used}, at most ${max}`
 }
 
-function total(readings: readonly Reading[], key: keyof Reading): number {
+function total(readings: readonly ResourceSample[], key: keyof ResourceSample): number {
   return readings.reduce((sum, reading) => sum + reading[key], 0)
 }
 
 /** Null if the process is gone. The key stays unique when a PID is reused. */
-function readProcess(pid: number): { readonly key: string; readonly reading: Reading } | null {
+function readProcess(
+  pid: number
+): { readonly key: string; readonly reading: ResourceSample } | null {
   const stat = readStat(pid)
   if (stat === null) return null
   const reading = {

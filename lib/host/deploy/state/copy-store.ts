@@ -27,7 +27,7 @@ const recordFile = 'copy.json'
 const copyName = /^before-\w{8}-\d+$/
 const parts = ['state', persistFolder] as const
 /** The copy from before a failed release is like any other once a release comes this much later. */
-const failureHoldMs = 7 * DAY
+const failureRetentionMs = 7 * DAY
 /** The disk is checked again before an app that writes this fast could fill it. */
 const writtenPerSecond = GIB
 const pollMs = { least: SECOND / 5, most: 30 * SECOND }
@@ -90,7 +90,7 @@ export class CopyStore {
       ({ atMs, release, keptWith, hasFailed = release !== pointer?.release }) => {
         const isUndone = keptWith === pointer?.release && op?.release !== release
         const isQuarantined = quarantine.some((one) => one.active && one.release === release)
-        return (hasFailed || isUndone || isQuarantined) && newestMs - atMs < failureHoldMs
+        return (hasFailed || isUndone || isQuarantined) && newestMs - atMs < failureRetentionMs
       }
     )
   }

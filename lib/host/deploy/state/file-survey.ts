@@ -10,7 +10,7 @@ import { databaseOf } from '../../system/sqlite.ts'
 import { isInAny } from '../home/walk.ts'
 import type { Site } from '../spec/installation.ts'
 import type { DataFile, DataPlaces } from './data-places.ts'
-import type { HeldFile, ProcessFiles } from './process-files.ts'
+import type { ProcessFile, ProcessFiles } from './process-files.ts'
 
 /**
  * `changed`: it has written the file while it served. `held`: it has the file open for writing.
@@ -136,7 +136,7 @@ export class FileSurvey {
 
   async #judgeOpenFiles(name: string, process: ProcessFiles): Promise<void> {
     const { disk, places } = this.#input
-    const locked: HeldFile[] = []
+    const locked: ProcessFile[] = []
     for (const file of process.held) {
       const { path, isWritable, lock } = file
       const database = await databaseOf(disk, path)

@@ -14,7 +14,7 @@ const lockLooks = { count: 10, everyMs: 30 }
 /** ext4, XFS and Btrfs charge each write to its process. Other file systems, such as tmpfs, need not. */
 const accountingFileSystems = new Set([0xef53, 0x58465342, 0x9123683e])
 
-export interface HeldFile {
+export interface ProcessFile {
   readonly path: string
   readonly isWritable: boolean
   readonly lock: 'shared' | 'exclusive' | null
@@ -26,7 +26,7 @@ export class ProcessFiles {
   readonly #roots: readonly { readonly pid: number; readonly tag: number | undefined }[]
   readonly #places: DataPlaces
   #pids: readonly number[] | null = null
-  #held: readonly HeldFile[] | null = null
+  #held: readonly ProcessFile[] | null = null
 
   /** `isOwn` picks its PID files: one for each instance, and for each version. */
   constructor(home: Home, places: DataPlaces, isOwn: (name: string, pid: number) => boolean) {
@@ -46,7 +46,7 @@ export class ProcessFiles {
   }
 
   /** Those that it has open, and that may be data. */
-  get held(): readonly HeldFile[] {
+  get held(): readonly ProcessFile[] {
     return (this.#held ??= this.#readHeld())
   }
 
@@ -58,7 +58,7 @@ export class ProcessFiles {
   }
 
   /** Those of `files` that stay locked for a while. */
-  async keepsLocked(files: readonly HeldFile[]): Promise<readonly HeldFile[]> {
+  async keepsLocked(files: readonly ProcessFile[]): Promise<readonly ProcessFile[]> {
     let kept = files
     for (let looks = 1; looks < lockLooks.count && kept.length > 0; looks++) {
       await sleep(lockLooks.everyMs)
@@ -74,7 +74,7 @@ export class ProcessFiles {
     ]))
   }
 
-  #readHeld(): readonly HeldFile[] {
+  #readHeld(): readonly ProcessFile[] {
     return this.#listPids()
       .flatMap(readOpenFiles)
       .flatMap(({ link, target, flags, lock }) => {

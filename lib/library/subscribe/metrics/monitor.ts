@@ -33,7 +33,7 @@ import { widenedToAllMs } from '../../../core/trust/queries/release-permission.t
 import { precedentOf } from '../../../core/rollout/progress/pace.ts'
 import type { Decision } from '../../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../../core/rollout/state/input.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { admittedReleases } from '../../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
@@ -336,7 +336,8 @@ export class MetricMonitor {
 }
 
 function isCompleted(fleet: FleetKnowledge, release: string): boolean {
-  const known = release === bundledKey ? null : findHeldRelease(fleet.trustState, fromZ32(release))
+  const known =
+    release === bundledKey ? null : findStoredRelease(fleet.trustState, fromZ32(release))
   if (known === null) return false
   const facts = channelReleases(fleet.trustState, known.body.channel).find(
     ({ hex }) => hex === toHex(known.id)
@@ -352,13 +353,13 @@ function canRollBack(
 }
 
 function hasIntermittentPlan(trustState: TrustState, release: string): boolean {
-  const known = findHeldRelease(trustState, fromZ32(release))
+  const known = findStoredRelease(trustState, fromZ32(release))
   return known !== null && planRules(known.body.policy).isIntermittent
 }
 
 /** Null for a rollback, which no measurement may undo. */
 function settingsOf(trustState: TrustState, release: string): AnalysisSettings | null {
-  const known = findHeldRelease(trustState, fromZ32(release))
+  const known = findStoredRelease(trustState, fromZ32(release))
   if (known === null || isRollbackRelease(trustState, known)) return null
   return programSettings(known.body.policy)
 }

@@ -2,7 +2,7 @@ import { errorMessage } from '../../../core/base/errors.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import type { DecideInput } from '../../../core/rollout/state/input.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { platformOf, type SubscriptionIo } from '../components.ts'
 import type { EventStream } from '../event-stream.ts'
 import { toReleaseInfo } from '../release-info.ts'
@@ -128,7 +128,7 @@ export class SubscriptionMetrics implements SubscriptionDriver {
       this.node.failed(release, 'health', message)
       memory.set({ lastFailure: id })
     }
-    const known = findHeldRelease(authority.trustState, fromZ32(release))
+    const known = findStoredRelease(authority.trustState, fromZ32(release))
     if (release !== running || wasAsked || known === null) return
     const info = toReleaseInfo(known, platformOf(this.#options))
     this.#events.emit({ tag: 'halted', release: info, undo: true, back: previous })

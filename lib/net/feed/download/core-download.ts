@@ -48,7 +48,7 @@ export interface DownloadStatus {
   readonly peers: number
 }
 
-interface Wait {
+interface BlockRequest {
   readonly index: number
   readonly sinceMs: number
   /** Timeout for this wait, even if other blocks keep arriving. */
@@ -68,7 +68,7 @@ export class CoreDownload {
   readonly #peerSelector: PeerSelector
   readonly #scheduler: BlockScheduler
   readonly #cache = new BlockCache()
-  readonly #waiters = new Set<Wait>()
+  readonly #waiters = new Set<BlockRequest>()
   readonly #mirrorFallback: MirrorFallback | null
   /** Arrival time of the last block from any source, and of the last from a peer. */
   #lastBlockMs: number
@@ -220,8 +220,8 @@ export class CoreDownload {
     this.#poll()
   }
 
-  #addWaiter(index: number, withinMs: number): Wait {
-    let [resolve, reject]: [Wait['resolve'], Wait['reject']] = [noop, noop]
+  #addWaiter(index: number, withinMs: number): BlockRequest {
+    let [resolve, reject]: [BlockRequest['resolve'], BlockRequest['reject']] = [noop, noop]
     const promise = new Promise<Bytes>((onBlock, onError) => {
       resolve = onBlock
       reject = onError
@@ -229,7 +229,7 @@ export class CoreDownload {
     // The promise is never awaited if the block turns out to be on disk.
     promise.catch(noop)
     const sinceMs = this.#deps.clock.steadyMs()
-    const waiter: Wait = { index, sinceMs, withinMs, promise, resolve, reject }
+    const waiter: BlockRequest = { index, sinceMs, withinMs, promise, resolve, reject }
     this.#waiters.add(waiter)
     this.#start()
     this.#scheduler.wantFirst(index)

@@ -171,7 +171,7 @@ export class StatusTable {
   }
 
   /** The finding with which a node blocks its rollout, or null. Escape it for display. */
-  holdOf(key: Bytes): string | null {
+  blockReasonOf(key: Bytes): string | null {
     const { reason, faults } = this.reportOf(key) ?? {}
     if (reason?.code === analysisCodes.hold || reason?.kind === 'egress') return reason.text
     if (reason?.code === 'NO_PEERS') return reason.text

@@ -8,7 +8,7 @@ import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 import { idInName } from './read-records.ts'
-import { heldReleases } from '../../../core/trust/state/derive-state.ts'
+import { storedReleases } from '../../../core/trust/state/derive-state.ts'
 import { withShippedFiles } from '../../../core/artifact/shipped-files.ts'
 
 /** A folder's tree digest and the releases that match it. */
@@ -36,7 +36,7 @@ export async function verifyVersionFolder(
   const manifest = await scanTree(await withShippedFiles(disk, [folder]), folder)
   const entries = manifest.entries.length
   const digest = treeDigest(encodeManifest(manifest))
-  const artifacts = heldReleases(trustState).flatMap((known) =>
+  const artifacts = storedReleases(trustState).flatMap((known) =>
     known.body.artifacts.map((artifact) => ({ known, artifact }))
   )
   const releases = artifacts

@@ -134,7 +134,7 @@ export const policy: Policy = {
     liarBudgetPpm: 10_000,
     operatorCapPpm: 10_000,
     settleMs: 60_000,
-    openHoldMs: 86_400_000,
+    openBlockMs: 86_400_000,
     windowsOpenMs: 300_000,
     failFast: 'auto',
     checkpointsMs: [300_000, 900_000, 3_600_000, 14_400_000, 86_400_000]

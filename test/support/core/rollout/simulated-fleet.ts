@@ -322,7 +322,7 @@ export class SimulatedFleet {
         peers: this.nodes.length - 1,
         settledSince: (sinceMs) => this.nowMs >= sinceMs + (this.options.latencyMs ?? 50),
         coverage: () => this.coverage,
-        holdOf: () => this.reportedHold,
+        blockReasonOf: () => this.reportedHold,
         clockSkewMs: null,
         trustSettled: true
       },

@@ -2,7 +2,7 @@
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { withApprovalExtensions } from '../../../../lib/core/records/authority/approval-extensions.ts'
 import { withFollowerSpread } from '../../../../lib/core/records/authority/follower-extension.ts'
-import { withLastingHold } from '../../../../lib/core/records/authority/pace-extension.ts'
+import { withLastingBlock } from '../../../../lib/core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import type { Release } from '../../../../lib/core/records/authority/release.ts'
 import { compilePlan, withFixes } from '../../../../lib/core/rollout/plan/presets.ts'
@@ -75,7 +75,7 @@ export const releaseEvents: Readonly<Record<string, SignerEvent>> = {
       const change = ({ policy: { plan: old } }: Release) => {
         const policy = compilePlan(preset, { nodes: old.nodes })
         const { isOpen } = occasion.world.checker
-        return { policy: isOpen ? { ...policy, ext: withLastingHold(policy.ext) } : policy }
+        return { policy: isOpen ? { ...policy, ext: withLastingBlock(policy.ext) } : policy }
       }
       await publish(occasion, change, (release) => {
         if (preset === 'fast') release.provenMs = 2 * SECOND

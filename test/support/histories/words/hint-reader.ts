@@ -4,7 +4,7 @@
  */
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { activeBlockers, draftControl } from '../../../../lib/publisher/drafts/control.ts'
 import {
@@ -154,7 +154,7 @@ export class HintReader {
       }
     }
     if (!changesSomething.test(hint.command)) return null
-    const release = findHeldRelease(trustState, fromZ32(this.#releaseOf(hint)!.name))!
+    const release = findStoredRelease(trustState, fromZ32(this.#releaseOf(hint)!.name))!
     if (verb === 'abort') return whyAbortMovesNothing(fleet, release)
     if (verb === 'resume') return whyResumeMovesNothing(fleet, release)
     if (isStoppedByOutput(trustState, release.id, fleet))
@@ -168,7 +168,7 @@ export class HintReader {
     const release = this.#releaseOf(hint)!
     const { authority, pool } = team.laptop.process!
     const { trustState } = authority
-    const known = findHeldRelease(trustState, fromZ32(release.name))!
+    const known = findStoredRelease(trustState, fromZ32(release.name))!
     const fleet = { pool, statuses: screens.statuses }
     const acceptsOutput = wanted === 'widen' && isStoppedByOutput(trustState, known.id, fleet)
     const action = acceptsOutput ? 'resume' : wanted

@@ -5,7 +5,10 @@ import { verifyPosition, formatPosition } from '../../../../lib/cli/node/views/w
 import { drawPosition } from '../../../../lib/core/evidence/draws.ts'
 import type { PositionView, WhyView } from '../../../../lib/daemon/node/views/views.ts'
 import { releaseSeed } from '../../../../lib/core/trust/state/release-draw.ts'
-import { emptyTrustState, findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
+import {
+  emptyTrustState,
+  findStoredRelease
+} from '../../../../lib/core/trust/state/derive-state.ts'
 import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { drawProof } from '../../../../lib/core/trust/queries/draw-proof.ts'
@@ -44,7 +47,7 @@ function placeWith(named: readonly Uint8Array[]): {
     if (verdict.tag !== 'admitted') throw new Error(JSON.stringify(verdict.tag))
     trustState = verdict.trustState
   }
-  const known = findHeldRelease(trustState, idOfStatement(statement))!
+  const known = findStoredRelease(trustState, idOfStatement(statement))!
   const seed = releaseSeed(known)
   const { key } = nodePair(5)
   const proof = drawProof(trustState, known)

@@ -4,7 +4,7 @@ import { trustStepsMax } from '../../../../lib/core/base/limits.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import { authIdsMax, authWantMax } from '../../../../lib/core/records/frames/authority.ts'
 import { selectIdPage } from '../../../../lib/net/gossip/statement-sync.ts'
-import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { permission } from '../../../../lib/core/trust/queries/release-permission.ts'
 import { nodeOf, type TestNode } from '../../../support/core/authority.ts'
 import {
@@ -50,7 +50,7 @@ async function pull(from: TestNode, to: TestNode): Promise<number> {
 }
 
 function signersOf({ authority }: TestNode, release: Statement): readonly string[] {
-  const known = findHeldRelease(authority.trustState, idOfStatement(release))
+  const known = findStoredRelease(authority.trustState, idOfStatement(release))
   return known === null ? [] : permission(authority.trustState, known).signers.toSorted()
 }
 

@@ -8,7 +8,7 @@ import {
   observeOutage,
   outlastsFailover,
   stopRule,
-  type Observation,
+  type OutageFacts,
   type Outage,
   type StopRule
 } from '../../../../lib/core/cutover/guard/outage.ts'
@@ -25,7 +25,7 @@ import {
 } from '../../../support/core/cutover/simulated-host.ts'
 import { isFailureExcused } from '../../../../lib/core/cutover/failure-blame.ts'
 
-type Phase = readonly [forMs: number, own: Observation['status'], ...others: MemberHealth[]]
+type Phase = readonly [forMs: number, own: OutageFacts['status'], ...others: MemberHealth[]]
 
 function observe(...phases: readonly Phase[]): Outage {
   let outage = noOutage

@@ -3,7 +3,7 @@ import { planRules, rulesOf } from '../../../../lib/core/evidence/modes.ts'
 import {
   withHotfix,
   withImmediate,
-  withLastingHold,
+  withLastingBlock,
   withReleaseCommand
 } from '../../../../lib/core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
@@ -14,7 +14,7 @@ const presets = (['auto', 'small', 'standard', 'intermittent', 'fast'] as const)
 )
 presets.push(compilePlan('auto', { nodes: 500 }))
 const plans = presets.flatMap((policy) =>
-  [policy.ext, withImmediate(policy.ext), withLastingHold(policy.ext), withHotfix(policy.ext)].map(
+  [policy.ext, withImmediate(policy.ext), withLastingBlock(policy.ext), withHotfix(policy.ext)].map(
     (ext) => ({
       ...policy,
       ext

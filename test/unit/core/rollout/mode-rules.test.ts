@@ -4,7 +4,7 @@ import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { PoolView } from '../../../../lib/core/evidence/pool-view.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
-import { withLastingHold } from '../../../../lib/core/records/authority/pace-extension.ts'
+import { withLastingBlock } from '../../../../lib/core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import { outcomeOf } from '../../../../lib/core/rollout/outcome/outcome.ts'
 import { asHotfix, withoutStages } from '../../../../lib/core/rollout/plan/immediate-plan.ts'
@@ -262,7 +262,7 @@ test('a new installation does not take a release that a report holds, however ol
 })
 
 test('in an open network, age completes a doubted release only without a lasting hold', (t) => {
-  const outcomes = [small, { ...small, ext: withLastingHold(small.ext) }].map((policy) => {
+  const outcomes = [small, { ...small, ext: withLastingBlock(small.ext) }].map((policy) => {
     const { input, facts } = contextOf(doubtingFleet(policy, { open: true }))
     return outcomeOf('behind', { ...input, nowMs: input.nowMs + 30 * DAY }, facts)
   })

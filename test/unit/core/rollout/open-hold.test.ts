@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import {
-  withLastingHold,
+  withLastingBlock,
   withImmediate
 } from '../../../../lib/core/records/authority/pace-extension.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
@@ -23,9 +23,9 @@ function crashingFleet(
   const plan = compilePlan(preset, { nodes })
   const policy = {
     ...plan,
-    gate: { ...plan.gate, openHoldMs: HOUR },
+    gate: { ...plan.gate, openBlockMs: HOUR },
     approvals: { ...plan.approvals, shadow: 'off' as const },
-    ext: isLasting ? withLastingHold(plan.ext) : plan.ext
+    ext: isLasting ? withLastingBlock(plan.ext) : plan.ext
   }
   const options = { nodes, open: true, latencyMs: MINUTE, behaves }
   return new MeasuringFleet(options, policy)

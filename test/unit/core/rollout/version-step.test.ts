@@ -8,7 +8,7 @@ import {
   checkUpgradePath
 } from '../../../../lib/core/rollout/eligibility/version-step.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 import { makeArtifact } from '../../../support/core/statements.ts'
 
@@ -21,7 +21,7 @@ function signers() {
     fleet.nowMs += 1_000
     const artifacts = [makeArtifact(++trees)]
     const id = fleet.release(seq, policy, { channel, label, artifacts, ...more })
-    return findHeldRelease(fleet.trustState, id)!
+    return findStoredRelease(fleet.trustState, id)!
   }
   type Known = ReturnType<typeof publish>
   const need = (running: Known, next: Known, approvesMajor = false, previous?: Known) => {

@@ -4,7 +4,10 @@ import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import { releaseSeed } from '../../../../lib/core/trust/state/release-draw.ts'
-import { emptyTrustState, findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
+import {
+  emptyTrustState,
+  findStoredRelease
+} from '../../../../lib/core/trust/state/derive-state.ts'
 import { drawHash, deriveSeed } from '../../../../lib/core/trust/draw.ts'
 import { drawProof } from '../../../../lib/core/trust/queries/draw-proof.ts'
 import {
@@ -39,7 +42,7 @@ function after(...statements: readonly Statement[]): TrustState {
 
 test('a draw proof can be verified with hashes alone', (t) => {
   const trustState = after(network.first, drawn)
-  const known = findHeldRelease(trustState, idOfStatement(bare))!
+  const known = findStoredRelease(trustState, idOfStatement(bare))!
   const proof = drawProof(trustState, known)!
   t.alike(proof.seed, releaseSeed(known))
   t.alike(
@@ -71,10 +74,10 @@ test('a draw proof can be verified with hashes alone', (t) => {
 test('a proof requires draw signers and all their values', (t) => {
   const plain = signRelease(network.id, makeRelease(network.id))
   const trustState = after(network.first, plain, signed(bare, [1, 2]))
-  const known = findHeldRelease(trustState, idOfStatement(plain))!
+  const known = findStoredRelease(trustState, idOfStatement(plain))!
   t.is(drawProof(trustState, known), null)
   t.alike(releaseSeed(known), deriveSeed(known.id, []))
-  const waiting = findHeldRelease(trustState, idOfStatement(bare))!
+  const waiting = findStoredRelease(trustState, idOfStatement(bare))!
   try {
     drawProof(trustState, waiting)
     t.fail('a value is missing')
@@ -90,7 +93,7 @@ test('rotating anchors does not change an existing draw', (t) => {
   const second = signTrust(network.id, makeTrust({ version: 2, roles, anchors: other }), [1, 2])
   const trustState = after(network.first, drawn, second)
   t.is(trustState.trust?.body.version, 2)
-  const known = findHeldRelease(trustState, idOfStatement(bare))!
+  const known = findStoredRelease(trustState, idOfStatement(bare))!
   t.alike(drawProof(trustState, known), drawProof(before, known))
   t.absent(equal(keyOf(3), drawSigners[0]!))
 })

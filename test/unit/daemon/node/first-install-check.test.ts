@@ -2,7 +2,7 @@
 import test from 'brittle'
 import type { Bytes } from '../../../../lib/core/base/bytes.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { FirstInstallCheck, type Observation } from '../../../../lib/net/replica/first-install.ts'
+import { FirstInstallCheck, type PeerFacts } from '../../../../lib/net/replica/first-install.ts'
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import type { Checkpoint } from '../../../../lib/core/trust/state/chain.ts'
 import { emptyTrustState } from '../../../../lib/core/trust/state/derive-state.ts'
@@ -27,7 +27,7 @@ function trustStateOf(
   return admitAll(emptyTrustState(network.id, checkpoint), statements)
 }
 
-function peers(count: number, trustVersion = 1): Observation {
+function peers(count: number, trustVersion = 1): PeerFacts {
   return { peers: Array.from({ length: count }, () => ({ trustVersion })), isInstalled: false }
 }
 

@@ -11,7 +11,10 @@ import type { Statement } from '../../../../lib/core/records/authority/statement
 import type { AuthorityCheckInput } from '../../../../lib/core/rollout/approval/authority-checks.ts'
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../../../lib/core/trust/state/known-statement.ts'
-import { emptyTrustState, findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
+import {
+  emptyTrustState,
+  findStoredRelease
+} from '../../../../lib/core/trust/state/derive-state.ts'
 import {
   foundNetwork,
   headUnder,
@@ -43,7 +46,7 @@ interface Overrides {
 }
 
 function verdict(trustState: TrustState, now: Overrides = {}, id: Bytes = nextId): string {
-  const known: KnownRelease = findHeldRelease(trustState, id)!
+  const known: KnownRelease = findStoredRelease(trustState, id)!
   const moment: AuthorityCheckInput = {
     trustState,
     pool: new Pool(trustState),

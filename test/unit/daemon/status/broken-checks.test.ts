@@ -11,7 +11,7 @@ import {
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { checkFailures, checksFault } from '../../../../lib/daemon/status/broken-checks.ts'
-import type { Reading } from '../../../../lib/host/deploy/measure/metric-scraper.ts'
+import type { ScrapeResult } from '../../../../lib/host/deploy/measure/metric-scraper.ts'
 import { ReadingFaults } from '../../../../lib/host/deploy/measure/reading-faults.ts'
 import { DrivenClock } from '../../../support/clocks.ts'
 
@@ -19,7 +19,7 @@ const release = toZ32(new Uint8Array(32).fill(1))
 const trustState = { releases: [], held: new Map() } as unknown as TrustState
 const notFound = 'GET /metrics: HTTP 404, expected 200'
 
-function reading(name: string, cause: string | null, isCompared = true): Reading {
+function reading(name: string, cause: string | null, isCompared = true): ScrapeResult {
   const metric = {
     name,
     scale: 1,

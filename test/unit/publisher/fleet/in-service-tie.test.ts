@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, SECOND } from '../../../../lib/core/base/units.ts'
-import { withLastingHold } from '../../../../lib/core/records/authority/pace-extension.ts'
+import { withLastingBlock } from '../../../../lib/core/records/authority/pace-extension.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { channelReleases } from '../../../../lib/core/rollout/state/release-facts.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
@@ -15,7 +15,7 @@ function completed(open: boolean) {
   const fleet = new SimulatedFleet({ nodes: 3, open })
   const plan = compilePlan('fast', { nodes: 3 })
   fleet.installFirst(plan, 5 * SECOND)
-  const id = fleet.release(2, { ...plan, ext: withLastingHold(plan.ext) })
+  const id = fleet.release(2, { ...plan, ext: withLastingBlock(plan.ext) })
   fleet.run(HOUR, () => fleet.pool.finalVerdicts(toHex(id)).completed.length === 3)
   const rows = fleet.nodes.map(({ key }) => makeRow(toZ32(key), { release: toZ32(id) }))
   const decides = (nodes: typeof rows) => {

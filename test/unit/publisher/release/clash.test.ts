@@ -5,7 +5,7 @@ import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { type Release, treesKey } from '../../../../lib/core/records/authority/release.ts'
 import { channelReleases } from '../../../../lib/core/rollout/state/release-facts.ts'
 import { compilePlan, withFixes } from '../../../../lib/core/rollout/plan/presets.ts'
-import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../../lib/core/trust/state/known-statement.ts'
 import { clashStep, findClash, renumber } from '../../../../lib/publisher/release/clash.ts'
 import { rolledBackBy } from '../../../../lib/core/rollout/plan/rollback-release.ts'
@@ -23,7 +23,7 @@ function createFleet(nodes: number) {
   }
   const publish = (body: Release): KnownRelease => {
     const id = fleet.release(body.seq, body.policy, body)
-    return findHeldRelease(fleet.trustState, id)!
+    return findStoredRelease(fleet.trustState, id)!
   }
   const knowledge = () => ({ trustState: fleet.trustState, pool: fleet.pool, nowMs: fleet.nowMs })
   const clashOf = (release: KnownRelease) => findClash({ ...knowledge(), release, outcome: null })

@@ -8,7 +8,7 @@ import {
 } from '../../../../lib/publisher/release/rollout-result.ts'
 import { asCheckedRollback } from '../../../../lib/core/rollout/plan/immediate-plan.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { UnresolvedFindings } from '../../../../lib/core/problems/unresolved-findings.ts'
 import type { NodeFaults } from '../../../../lib/core/records/node-faults.ts'
@@ -22,7 +22,7 @@ type Status = NonNullable<Parameters<typeof rolloutVerdict>[1]>
 const fleet = new SimulatedFleet({ nodes: 0 })
 const publish = (seq: number, file: object = {}) => {
   const id = fleet.release(seq, readPolicyFile(file, { nodes: 1 }).policy)
-  return findHeldRelease(fleet.trustState, id)!
+  return findStoredRelease(fleet.trustState, id)!
 }
 const [older, release, notice] = [publish(1), publish(2), publish(3, { level: 'notify' })]
 const approvals = { shadows: null, votes: null, endorsement: null }

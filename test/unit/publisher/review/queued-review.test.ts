@@ -7,7 +7,7 @@ import { fromZ32 } from '../../../../lib/core/trust/z32.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
 import { reviewRelease } from '../../../../lib/publisher/review/review.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
-import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
+import { findStoredRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 import { makeRelease } from '../../../support/core/statements.ts'
@@ -24,7 +24,7 @@ test('the review of a queued release checks the state that nodes will have by th
     signers.writeBuild('build', `${schema}.0.0`, { state, ...hooks })
     const { release } = await signers.must('a', 'release', 'file:build', '--alone')
     const { trustState } = await requireAuthority(publisher)
-    return findHeldRelease(trustState, fromZ32(String(release)))!.body.artifacts
+    return findStoredRelease(trustState, fromZ32(String(release)))!.body.artifacts
   }
   const trees = [await pack(1, [1]), await pack(2, [1, 2]), await pack(3, [2, 3])]
   const skipping = await pack(4, [1, 4])

@@ -170,7 +170,7 @@ export function needsContact(analysis: Analysis): boolean {
 }
 
 /** Why the node blocks the rollout: from the rollback until another attempt has kept its peers. */
-export function cutOffHold(analysis: Analysis): string | null {
+export function cutOffBlock(analysis: Analysis): string | null {
   const { state, cutOff } = analysis
   if (isCutOff(analysis) && state === 'inconclusive')
     return 'the node lost all peers at two attempts, and reached them on the previous version'

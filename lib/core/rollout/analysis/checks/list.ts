@@ -56,7 +56,7 @@ export function regressionsOf(analysis: Analysis): Omit<Regressions, 'isOwn'> {
 }
 
 /** What blocks the rollout, in words. */
-export function holdOf(analysis: Analysis): string | null {
+export function blockReasonOf(analysis: Analysis): string | null {
   const { question, finding } = analysis
   if (question !== null || finding !== null) return question?.text ?? null
   return checks.reduce<string | null>((text, { hold }) => text ?? hold?.(analysis) ?? null, null)

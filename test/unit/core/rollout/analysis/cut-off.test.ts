@@ -4,7 +4,7 @@ import { MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
 import {
   cutOffRows,
   awaitsContact,
-  cutOffHold,
+  cutOffBlock,
   followCutOff,
   type ContactWindow
 } from '../../../../../lib/core/rollout/analysis/checks/cut-off.ts'
@@ -79,10 +79,10 @@ test('a second attempt must outlast the first loss, and fails the release only h
   t.is(run(goneBack(begin()), 20, connected).state, 'verifying', 'it first exchanges its news')
   const second = begin(run(goneBack(begin()), 30, connected))
   t.is(second.confirmations, 0, 'a link that others control confirms no other finding')
-  t.ok(cutOffHold(run(second, 110, connected)))
-  t.is(cutOffHold(run(second, 120, connected)), null)
+  t.ok(cutOffBlock(run(second, 110, connected)))
+  t.is(cutOffBlock(run(second, 120, connected)), null)
   const failed = run(goneBack(second), 30, connected)
   t.alike([failed.state, failed.decidedBy], ['inconclusive', 'cut-off-returned'])
-  t.ok(cutOffHold(failed))
-  t.is(cutOffHold(afterTestOfBoth()), null)
+  t.ok(cutOffBlock(failed))
+  t.is(cutOffBlock(afterTestOfBoth()), null)
 })

@@ -23,7 +23,7 @@ import {
   defaultContext as context,
   route
 } from '../../../../support/core/analysis.ts'
-import { holdOf } from '../../../../../lib/core/rollout/analysis/checks/list.ts'
+import { blockReasonOf } from '../../../../../lib/core/rollout/analysis/checks/list.ts'
 import type { Usage } from '../../../../../lib/core/rollout/analysis/usage.ts'
 import { observeWindow } from '../../../../../lib/core/rollout/analysis/checks/requests/check.ts'
 
@@ -72,7 +72,7 @@ class Server {
   /** The state of the analysis, unless it blocks the rollout. */
   get result(): string {
     const { analysis } = this.canary.attempt!
-    return holdOf(analysis) === null ? analysis.state : 'asks'
+    return blockReasonOf(analysis) === null ? analysis.state : 'asks'
   }
 
   begin(release: string): this {

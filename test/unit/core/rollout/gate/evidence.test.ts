@@ -119,9 +119,9 @@ test('a crash on one platform of two is not diluted by the other', (t) => {
 test('reserve reporters count only after one of them reports', (t) => {
   const { pool, hex, rollout, say, drawn } = setup(compilePlan('standard', { nodes }))
   const planned = rollout.stagePlan.list[0]!
-  t.is(planned.maxCanariesOnHold, 2 * planned.maxCanaries)
+  t.is(planned.maxCanariesWhenBlocked, 2 * planned.maxCanaries)
   const byRank = (key: Bytes) => reporterRank(rollout.draw, 1, key)
-  const all = drawn(1, 'canary', planned.canaryCutoffOnHold).toSorted((a, b) =>
+  const all = drawn(1, 'canary', planned.canaryCutoffWhenBlocked).toSorted((a, b) =>
     byRank(a) < byRank(b) ? -1 : 1
   )
   const first = all.filter((key) => byRank(key) < planned.canaryCutoff)
@@ -144,11 +144,11 @@ test('doubling the reporters stays within the evidence limits', (t) => {
     ['short', 1_000]
   ] as const) {
     const { list } = setup(compilePlan(plan, { nodes: size })).rollout.stagePlan
-    for (const { maxCanariesOnHold, maxBaselineOnHold } of list)
-      t.ok(maxCanariesOnHold + maxBaselineOnHold <= 3_200)
+    for (const { maxCanariesWhenBlocked, maxBaselineWhenBlocked } of list)
+      t.ok(maxCanariesWhenBlocked + maxBaselineWhenBlocked <= 3_200)
     const all = list.reduce(
-      (sum, { maxCanariesOnHold, maxBaselineOnHold }) =>
-        sum + maxCanariesOnHold + maxBaselineOnHold,
+      (sum, { maxCanariesWhenBlocked, maxBaselineWhenBlocked }) =>
+        sum + maxCanariesWhenBlocked + maxBaselineWhenBlocked,
       0
     )
     t.ok(all <= 21_600, `${plan} of ${size}: ${all}`)

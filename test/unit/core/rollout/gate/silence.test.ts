@@ -3,7 +3,11 @@ import test from 'brittle'
 import { toHex } from '../../../../../lib/core/base/bytes.ts'
 import { Pool } from '../../../../../lib/core/evidence/pool.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
-import { holdLg, evaluateGate, thresholds } from '../../../../../lib/core/rollout/gate/evaluate.ts'
+import {
+  blockingLg,
+  evaluateGate,
+  thresholds
+} from '../../../../../lib/core/rollout/gate/evaluate.ts'
 import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
 import { createSimNetwork } from '../../../../../lib/publisher/sim/network.ts'
 
@@ -17,7 +21,7 @@ test('S62 silence is compared with the baseline, and 1 % is discounted', (t) => 
     const silence = () => ({ canaries, baseline })
     const aggregate = { ...pool.aggregate(hex), n, baselineEnrolled: 3 * n, silence }
     t.ok(evaluateGate(aggregate, rollout).haltLg < halt, 'the rollout never halts')
-    return holdLg(aggregate, rollout, 0) >= hold
+    return blockingLg(aggregate, rollout, 0) >= hold
   }
   t.absent(isHeld(200, 2, 0), 'two of the first two hundred')
   t.absent(isHeld(3_400, 34, 0), 'one in a hundred of a whole rollout')

@@ -4,7 +4,7 @@ import { alloc, toHex, type Bytes } from '../../../../../lib/core/base/bytes.ts'
 import { noop } from '../../../../../lib/core/base/noop.ts'
 import { MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
 import { Pool } from '../../../../../lib/core/evidence/pool.ts'
-import { withLastingHold } from '../../../../../lib/core/records/authority/pace-extension.ts'
+import { withLastingBlock } from '../../../../../lib/core/records/authority/pace-extension.ts'
 import { encodeEvidence, sealEvidence } from '../../../../../lib/core/records/evidence/envelope.ts'
 import {
   outcomesToName,
@@ -23,7 +23,7 @@ function rollOut(behaviour: Behaviour) {
   const fleet = new SimulatedFleet({ nodes: 3, open: true, behaves: () => behaviour })
   const plan = compilePlan('fast', { nodes: 3 })
   const first = fleet.installFirst(plan, 5 * SECOND)
-  const second = fleet.release(2, { ...plan, ext: withLastingHold(plan.ext) })
+  const second = fleet.release(2, { ...plan, ext: withLastingBlock(plan.ext) })
   fleet.run(3 * MINUTE)
   return { fleet, first, second }
 }

@@ -1,7 +1,7 @@
 /** Tests that an unexpected destination blocks a rollout before any node starts the release. */
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../../../lib/core/base/units.ts'
-import { withLastingHold } from '../../../../../lib/core/records/authority/pace-extension.ts'
+import { withLastingBlock } from '../../../../../lib/core/records/authority/pace-extension.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
 import { findLostGround } from '../../../../../lib/core/rollout/decide/turn.ts'
 import type { DecideInput } from '../../../../../lib/core/rollout/state/input.ts'
@@ -20,7 +20,7 @@ class AskingFleet extends MeasuringFleet {
 for (const options of [{ nodes: 1 }, { nodes: 3 }, { nodes: 3, open: true }, { nodes: 55 }]) {
   test(`it blocks ${JSON.stringify(options)} until a widen accepts it`, (t) => {
     const plan = compilePlan('auto', options)
-    const fleet = new AskingFleet(options, { ...plan, ext: withLastingHold(plan.ext) })
+    const fleet = new AskingFleet(options, { ...plan, ext: withLastingBlock(plan.ext) })
     fleet.advance(2 * HOUR)
     t.is(fleet.upgraded.length, 0)
     t.ok(waitOfKind(fleet.nodes[0]?.decision?.view.waits ?? [], 'finding'))

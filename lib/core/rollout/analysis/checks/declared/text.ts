@@ -48,7 +48,7 @@ function standstillText(check: ProgressCheck): string {
 const progressHint = 'set "progress" to true or false for it in ota.json'
 
 /** Why the node blocks the rollout, on either version, until the reading rises again. */
-export function standstillHold({
+export function standstillBlock({
   declared,
   state
 }: Pick<Analysis, 'declared' | 'state'>): string | null {

@@ -1,33 +1,33 @@
-/** How long reports may hold a rollout in an open network, where anyone can forge them. */
+/** How long reports may block a rollout in an open network, where anyone can forge them. */
+import { fromHex } from '../../base/bytes.ts'
+import { rulesOf } from '../../evidence/modes.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
 import type { RolloutContext } from '../progress/context.ts'
-import { rulesOf } from '../../evidence/modes.ts'
-import { fromHex } from '../../base/bytes.ts'
-import type { Reporter } from '../../evidence/reports/reporter.ts'
 import type { SmallPlanProgress } from '../progress/small-plan-progress.ts'
 import { acceptanceMs, failedCanaries, unacceptedFailures } from '../state/failures.ts'
 import type { WaysOut } from '../state/wait.ts'
 
 /**
- * Whether failures hold the rollout until the signers act, or did so until they acted. In a plan that
- * lacks the extension for this, such as one signed before 0.17.0, the hold has a time limit.
+ * Whether failures block the rollout until the signers act, or did so until they acted. In a plan that
+ * lacks the extension for this, such as one signed before 0.17.0, the block has a time limit.
  */
-export function isHeldForSigners(context: RolloutContext): boolean {
+export function isBlockedForSigners(context: RolloutContext): boolean {
   const { input, facts } = context
-  const { trustsReports, holdsForSigners } = rulesOf(context)
-  if (trustsReports || !holdsForSigners) return false
+  const { trustsReports, blocksForSigners } = rulesOf(context)
+  if (trustsReports || !blocksForSigners) return false
   return failedCanaries(input, facts).length + input.pool.shadows(facts.hex).failed > 0
 }
 
 /** Whether there are such failures, and no `widen` has accepted them yet. */
 export function awaitsSigners(context: RolloutContext): boolean {
   const { input, facts, wakeup } = context
-  if (!isHeldForSigners(context)) return false
+  if (!isBlockedForSigners(context)) return false
   wakeup.reached(acceptanceMs(facts))
   return facts.widenTo === 0 || unacceptedFailures(input, facts).length > 0
 }
 
-/** The failures since a `widen` accepted others. They confirm those, so one is enough to hold. */
+/** The failures since a `widen` accepted others. They confirm those, so one is enough to block. */
 export function renewedFailures(context: RolloutContext): readonly Reporter[] {
   const { input, facts } = context
   if (facts.widenTo === 0 || !awaitsSigners(context)) return []
@@ -36,14 +36,14 @@ export function renewedFailures(context: RolloutContext): readonly Reporter[] {
   return renewed.length < all ? renewed : []
 }
 
-/** Whether a hold that began at `sinceMs` is over. */
-export function hasOpenHoldEnded(context: RolloutContext, sinceMs: number): boolean {
-  if (isHeldForSigners(context)) return !awaitsSigners(context)
-  return context.wakeup.reached(sinceMs + context.facts.rollout.policy.gate.openHoldMs)
+/** Whether a block that began at `sinceMs` is over. */
+export function hasOpenBlockEnded(context: RolloutContext, sinceMs: number): boolean {
+  if (isBlockedForSigners(context)) return !awaitsSigners(context)
+  return context.wakeup.reached(sinceMs + context.facts.rollout.policy.gate.openBlockMs)
 }
 
 /** Only a small plan has a `queue`. */
-export function waysOutOfHold(context: RolloutContext, queue: SmallPlanProgress | null): WaysOut {
+export function waysOutOfBlock(context: RolloutContext, queue: SmallPlanProgress | null): WaysOut {
   const { input, facts } = context
   const [only, ...others] = unacceptedFailures(input, facts)
   const suspect = only !== undefined && others.length === 0 ? toShortZ32(only.key) : 'KEY'

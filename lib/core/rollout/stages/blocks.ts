@@ -21,8 +21,8 @@ import { channelMembers, hasMajority, isOffline, namedNodes } from '../state/mem
 import type { Run } from '../state/memory.ts'
 import type { Wait } from '../state/wait.ts'
 import { lostCanaries } from './halt.ts'
-import { intermittentHold } from './intermittent-plan.ts'
-import { hasOpenHoldEnded, isHeldForSigners, renewedFailures } from './open-hold.ts'
+import { intermittentBlock } from './intermittent-plan.ts'
+import { hasOpenBlockEnded, isBlockedForSigners, renewedFailures } from './open-block.ts'
 import { soloStall } from './solo-canary.ts'
 
 /** What blocks the next stage, while nodes of the current stage may still upgrade. */
@@ -46,7 +46,7 @@ export function missingEvidence(context: RolloutContext, run: Run): readonly Wai
     ]
   }
   const waits: Wait[] = []
-  const isHoldExpired = isOpenHoldOver(context, run)
+  const isBlockExpired = isOpenBlockOver(context, run)
   const { canariesDone: done = 0, canaries = run.staged.enrolledAtBake } =
     aggregate.stages[run.stage] ?? {}
   // The quota is of the nodes that were enrolled when the bake began and have not withdrawn.
@@ -55,11 +55,11 @@ export function missingEvidence(context: RolloutContext, run: Run): readonly Wai
   const expected = Math.min(run.staged.enrolledAtBake - withdrawn, present)
   const need = quotaOf(rollout.rules, expected)
   // Nodes on a broken release never wait for proof: staying is no safer.
-  const needsProof = planned?.population !== 1 && !isHoldExpired
+  const needsProof = planned?.population !== 1 && !isBlockExpired
   const needsSuccess = next === undefined || (needsProof && aggregate.failed > 0)
   const lacksSuccess = needsSuccess && aggregate.done === aggregate.failed
   if (lacksSuccess) waits.push({ kind: 'success' })
-  if (done < need && !isHoldExpired && !mayEndBakeEarly(context, run))
+  if (done < need && !isBlockExpired && !mayEndBakeEarly(context, run))
     waits.push({ kind: 'last-reports', have: done, need })
   if (needsProof && !lacksSuccess && awaitsOlderNode(context, run))
     waits.push({ kind: 'established-pass' })
@@ -115,9 +115,9 @@ function nextStepPpm(context: RolloutContext, { stage }: Run): number {
 }
 
 /** Evidence against the release: worse than the baseline nodes, above the ceiling, or above a fixed threshold. */
-export function evidenceToHold(context: RolloutContext, run: Run): readonly Wait[] {
-  if (rulesOf(context).isIntermittent) return intermittentHold(context)
-  if (isOpenHoldOver(context, run)) return []
+export function blockingEvidence(context: RolloutContext, run: Run): readonly Wait[] {
+  if (rulesOf(context).isIntermittent) return intermittentBlock(context)
+  if (isOpenBlockOver(context, run)) return []
   const waits: Wait[] = []
   const renewed = renewedFailures(context)
   if (renewed.length > 0)
@@ -129,13 +129,13 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly Wait
   return [...waits, ...exceededStops(context)]
 }
 
-/** Whether an open network's hold has ended. From then on, each node relies on its local checks. */
-export function isOpenHoldOver(context: RolloutContext, { stage, staged }: Run): boolean {
-  if (isHeldForSigners(context) && stage > context.facts.widenTo && hasWorseMetrics(context))
+/** Whether an open network's block has ended. From then on, each node relies on its local checks. */
+export function isOpenBlockOver(context: RolloutContext, { stage, staged }: Run): boolean {
+  if (isBlockedForSigners(context) && stage > context.facts.widenTo && hasWorseMetrics(context))
     return false
-  // A widen may come before a node has begun to hold.
-  const sinceMs = staged.openHeldMs ?? (isHeldForSigners(context) ? 0 : null)
-  return !rulesOf(context).trustsReports && sinceMs !== null && hasOpenHoldEnded(context, sinceMs)
+  // A widen may come before a node has begun to block.
+  const sinceMs = staged.openHeldMs ?? (isBlockedForSigners(context) ? 0 : null)
+  return !rulesOf(context).trustsReports && sinceMs !== null && hasOpenBlockEnded(context, sinceMs)
 }
 
 /** Metrics carry no date, so a `widen` accepts them only up to the stage that it opens. */
@@ -158,11 +158,11 @@ function exceededStops({ input, facts }: RolloutContext): readonly Wait[] {
 }
 
 /**
- * Two early failures cause a hold, which could never halt or clear without more evidence. So nodes
+ * Two early failures cause a block, which could never halt or clear without more evidence. So nodes
  * keep upgrading one at a time in jitter order, each after the previous report is due, up to the
  * stage's number of reporters.
  */
-export function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
+export function mayUpgradeWhileBlocked(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
   const { rollout } = facts
   const planned = rollout.stagePlan.list[run.stage - 1]
@@ -172,7 +172,7 @@ export function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean 
   // After a brake or pause, continue only once the evidence has cleared.
   if ((run.lapsedMs ?? null) !== null) return false
   const maxCanaries =
-    run.staged.reservesActive === true ? planned.maxCanariesOnHold : planned.maxCanaries
+    run.staged.reservesActive === true ? planned.maxCanariesWhenBlocked : planned.maxCanaries
   if ((aggregate.stages[run.stage]?.canaries ?? 0) >= maxCanaries) return false
   if (keepsTurn(context, run) && canaryEnrolment(run)?.stage === run.stage) return true
   // A node that has withdrawn cannot enrol again, so the next one would not see it begin.

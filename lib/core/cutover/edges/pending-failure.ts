@@ -3,14 +3,14 @@
  * `maxUnavailable`, such a failure is therefore held: the process keeps running, and nothing is
  * reported, until the group's answers show whose fault it is. `guard/outage.ts` has that rule.
  */
+import { blameFailure, isProcessFailure, signalOf, type FailureRow } from '../failure-blame.ts'
 import type { Reason } from '../failure-reasons.ts'
 import { mainProcessState } from '../guard/app-state.ts'
-import { heldReason, runsOutageFix } from '../guard/member-failure.ts'
+import { pendingReason, runsOutageFix } from '../guard/member-failure.ts'
 import type { CutoverState } from '../state.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { beginRollback } from './rollback.ts'
-import { blameFailure, isProcessFailure, signalOf, type FailureRow } from '../failure-blame.ts'
 
 /** Asks the table about a failure of the web process in its trial, and carries out the answer. */
 export function failTrial(step: StepBuilder, reason: Reason): void {
@@ -33,14 +33,14 @@ function endTrial(step: StepBuilder, row: FailureRow, reason: Reason): void {
 /** An outage can outlast any number of reboots, which must not add up to a crash loop. */
 export function resetStartCount(step: StepBuilder): void {
   const { op, group } = step.state
-  if (op === null || op.starts <= 1 || heldReason(step.state) === null) return
+  if (op === null || op.starts <= 1 || pendingReason(step.state) === null) return
   if (group?.sharesOutage === true || runsOutageFix(step.state))
     step.edge('updateOp', { ...op, starts: 1 })
 }
 
 /** The row that ends the trial after a held failure. Null unless the group's answers allow that. */
-export function heldTrialVerdict(state: CutoverState): FailureRow | null {
-  if (heldReason(state) === null) return null
+export function pendingTrialVerdict(state: CutoverState): FailureRow | null {
+  if (pendingReason(state) === null) return null
   const hasCrashed =
     versionHealth(state).status === 'crashing' && mainProcessState(state) !== 'unready'
   const reason = hasCrashed ? 'crash-loop' : 'health'
@@ -49,8 +49,8 @@ export function heldTrialVerdict(state: CutoverState): FailureRow | null {
 }
 
 /** Rolls back after the group's verdict. In an outage, a slow start is only another failed probe. */
-export function rollBackHeldTrial(step: StepBuilder): boolean {
-  const [reason, row] = [heldReason(step.state), heldTrialVerdict(step.state)]
+export function rollBackPendingTrial(step: StepBuilder): boolean {
+  const [reason, row] = [pendingReason(step.state), pendingTrialVerdict(step.state)]
   if (reason === null || row === null) return false
   const isOutage = step.state.group?.verdict === 'lasting' && signalOf(reason) === 'probe'
   endTrial(step, row, isOutage ? 'health' : reason)
@@ -58,11 +58,11 @@ export function rollBackHeldTrial(step: StepBuilder): boolean {
 }
 
 /** Once the version works again, the verdict is void and the trial's time begins anew. */
-export function endHeldFailure(step: StepBuilder): void {
+export function endPendingFailure(step: StepBuilder): void {
   const { op, group } = step.state
   if (group === null || versionHealth(step.state).status !== 'working') return
   step.set({ group: { ...group, verdict: 'open' } })
-  if (op === null || heldReason(step.state) === null) return
+  if (op === null || pendingReason(step.state) === null) return
   step.set({ op: { ...op, deadline: step.nowMs + op.warmMs + (op.warm ? 0 : op.observeMs) } })
   step.failure(null)
 }
