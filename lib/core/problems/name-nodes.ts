@@ -10,6 +10,17 @@ export function nameNodes(text: string, names: ReadonlyMap<string, string>): str
   })
 }
 
+type Named = { readonly key: string; readonly name: string; readonly channel?: string | null }
+
+/** The node's name, with its short key if another node of its channel has the same name. */
+export function shownName({ key, name }: Named, nodes: readonly Named[]): string {
+  const { channel } = nodes.find((one) => one.key === key) ?? {}
+  const isShared = nodes.some(
+    (one) => one.name === name && one.key !== key && one.channel === (channel ?? one.channel)
+  )
+  return isShared ? `${name} (${key.slice(0, 8)})` : name
+}
+
 /** Whether a channel is not the default one, and so says which app is meant. */
 export function isOtherChannel(channel: string | null): boolean {
   return channel !== null && channel !== 'stable'

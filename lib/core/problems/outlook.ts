@@ -32,7 +32,8 @@ export function outlookOf(facts: OutlookFacts): Outlook | null {
   const need = findNeed(facts)
   if (need === null) {
     const { cause, text } = findCourse(facts)
-    return { needsPerson: false, cause, text: `${label} goes on by itself: ${text}`, remedies: [] }
+    const whole = `${label} goes on by itself: ${text}`
+    return { needsPerson: false, cause, text: whole, reason: text, remedies: [] }
   }
   const { cause, text, remedies } = need
   const distinct = remedies.filter(
@@ -42,6 +43,7 @@ export function outlookOf(facts: OutlookFacts): Outlook | null {
     needsPerson: true,
     cause,
     text: `${label} needs a person: ${text}`,
+    reason: text,
     remedies: isSuspected(facts) ? withoutSpreadFirst(facts, distinct) : distinct
   }
 }

@@ -21,6 +21,7 @@ type OperatorAction =
 type SignersAction =
   | { readonly kind: 'nodes' | 'renew-trust' | 'try' }
   | { readonly kind: 'why' | 'revoke'; readonly node: string }
+  | { readonly kind: 'sign'; readonly request: string }
   | { readonly kind: 'logs'; readonly node: string; readonly process?: string }
   | { readonly kind: 'stop-command'; readonly node: string; readonly process: string }
   | { readonly kind: 'stop-run'; readonly channel: string; readonly process: string }
@@ -107,6 +108,8 @@ function argvOf(action: Action): readonly string[] {
     case 'why':
     case 'revoke':
       return publish(action.kind, action.node)
+    case 'sign':
+      return publish('sign', action.request)
     case 'logs':
       return publish('logs', action.node, ...processFlag(action.process))
     case 'stop-command':

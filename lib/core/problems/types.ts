@@ -56,6 +56,7 @@ export type NeedCause =
   | 'rejected'
   | 'number'
   | 'paused'
+  | 'brake'
   | 'trust'
   | 'variables'
   | 'question'
@@ -89,6 +90,8 @@ export type Outlook = {
   readonly cause: NeedCause | WaitCause
   /** It begins with the release's label. It quotes nodes, so escape it. */
   readonly text: string
+  /** `text` without the label and the verdict, such as `it failed on web-3`. */
+  readonly reason: string
   /** The recommended command, and then its alternatives. Empty unless it needs a person. */
   readonly remedies: readonly Remedy[]
 }

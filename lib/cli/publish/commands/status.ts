@@ -10,6 +10,7 @@ import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { leadingRows } from '../../shared/outlook-rows.ts'
 import { stateName } from '../../shared/success-text.ts'
+import { awaitingRequests, requestRows, withRequests, type AwaitingRequest } from '../cosigning/awaiting-requests.ts'
 import { countLine, requirePeers, followerLines } from '../output/nodes.ts'
 import { timeLeftText } from '../output/plan.ts'
 import { processLines } from '../output/processes.ts'
@@ -28,7 +29,8 @@ export async function status(context: CommandContext): Promise<CommandResult> {
   const { publisher, authority } = home
   const { fleet, whyNoPeers, statuses } = await withObserver(context, home, async (view) => {
     await view.sync('rollouts')
-    const snapshot = takeSnapshot(view.observer, authority.trustState)
+    const requests = await awaitingRequests(context, view.session)
+    const snapshot = withRequests(takeSnapshot(view.observer, authority.trustState), requests)
     const reports = view.session.peer.gossip?.names.list() ?? []
     return { fleet: snapshot, whyNoPeers: view.session.whyNoPeers, statuses: reports }
   })
@@ -44,7 +46,9 @@ export async function status(context: CommandContext): Promise<CommandResult> {
   return result
 }
 
-export function statusLines(fleet: FleetSnapshot): readonly string[] {
+export function statusLines(
+  fleet: FleetSnapshot & { readonly requests?: readonly AwaitingRequest[] }
+): readonly string[] {
   const rows = fleet.rollouts.flatMap((rollout) => [
     ...channelRows(fleet, rollout),
     ...variablesRows(rollout),
@@ -57,6 +61,7 @@ export function statusLines(fleet: FleetSnapshot): readonly string[] {
   const hasChannels = fleet.rollouts.length > 1
   return formatTable([
     ...leadingRows(fleet.problems, fleet.rollouts, { hasChannels, fleet }),
+    ...requestRows(fleet.requests ?? []),
     ...rows
   ])
 }

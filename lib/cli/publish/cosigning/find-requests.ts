@@ -4,6 +4,7 @@ import { errorMessage, OtaError } from '../../../core/base/errors.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND } from '../../../core/base/units.ts'
+import type { Delegate } from '../../../core/trust/delegation.ts'
 import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { OperationOptions, PublisherContext } from '../../../publisher/context.ts'
 import { isIdOf, isLabelOf, subjectOf } from '../../../publisher/cosigning/describe-request.ts'
@@ -35,10 +36,22 @@ export async function findRequests(
   session: PeerSession,
   name: string | null
 ): Promise<readonly FoundRequest[]> {
-  const { signal } = context
   const { publisher, authority, peer } = session
   const trust = currentTrust(authority.trustState).body
-  const clients = (await signerDelegates(context, publisher, trust)).map(
+  const clients = requestClients(context, session, await signerDelegates(context, publisher, trust))
+  const found = await collectRequests(context, session, clients, name)
+  if (found.length > 0 || peer.gossip?.remote.signing.hasRelay === true) return found
+  throw new OtaError('NO_PEERS', 'cannot tell whether a request is open', {
+    hint: 'no peer answered; name one with --peers, or ask the author for a request file'
+  })
+}
+
+export function requestClients(
+  { signal }: Pick<OperationOptions, 'signal'>,
+  { publisher, authority, peer }: PeerSession,
+  delegates: readonly Delegate[]
+): readonly RequestClient[] {
+  return delegates.map(
     (delegate) =>
       new RequestClient({
         ...publisher,
@@ -48,11 +61,6 @@ export async function findRequests(
         send: (query, receive) => peer.gossip?.remote.signing.send(query, receive)
       })
   )
-  const found = await collectRequests(context, session, clients, name)
-  if (found.length > 0 || peer.gossip?.remote.signing.hasRelay === true) return found
-  throw new OtaError('NO_PEERS', 'cannot tell whether a request is open', {
-    hint: 'no peer answered; name one with --peers, or ask the author for a request file'
-  })
 }
 
 interface Fetch {
@@ -66,15 +74,15 @@ interface SearchingHome {
   readonly authority: { readonly trustState: TrustState }
 }
 
-/** Searches repeatedly, and reads the requests that turn up. */
+/** Searches repeatedly, and reads the requests that turn up. `isQuick` searches only once. */
 export async function collectRequests(
-  { out, signal }: Pick<OperationOptions, 'out' | 'signal'>,
+  { out, signal, isQuick }: Pick<OperationOptions, 'out' | 'signal'> & { readonly isQuick?: true },
   home: SearchingHome,
   clients: readonly RequestClient[],
   name: string | null
 ): Promise<readonly FoundRequest[]> {
   const fetches = new Map<string, Fetch>()
-  const rounds = name === null ? searches.forList : searches.forName
+  const rounds = isQuick ? 1 : name === null ? searches.forList : searches.forName
   for (let round = 1; ; round++) {
     out.progress('looking for requests', '')
     if (round <= rounds) for (const client of clients) client.search()
@@ -92,8 +100,8 @@ export async function collectRequests(
     const found = selectNamed(home, all, byId.length > 0 ? null : name)
     const isSending = wanted.some(({ result }) => result === undefined)
     const isOver =
-      found.length > 0
-        ? round >= (isSending ? slowAuthorRounds : searches.least)
+      found.length > 0 || isQuick === true
+        ? round >= (isSending ? slowAuthorRounds : Math.min(rounds, searches.least))
         : round >= rounds && !isSending
     if (!isOver) continue
     for (const { searchResult, result = new Error('its author is slow to send it') } of wanted) {

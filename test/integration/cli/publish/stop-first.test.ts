@@ -34,6 +34,15 @@ test('a typed pause brakes, asks the others, and a resume ends both', async (t) 
   const id = await printed(pausing, /(?<=they run: ota-publish sign )\w+/)
   t.ok(/brake \w+ by a: .* is blocked for \d/.test(pausing.output()), pausing.output())
   t.alike(await kinds(), ['brake'], 'peers have the brake before anyone else has signed')
+  const statusOf = async (label: string) => {
+    const argv = ['status', '--home', team.file(`home-${label}`)]
+    return (await runInProcess(argv, { env: {}, passphrase: null })).stdout
+  }
+  const [author, signer] = await Promise.all([statusOf('a'), statusOf('b')])
+  t.ok(/^request +pause of 2.0.0 on stable, from a, has 1 of 2 signatures/m.test(signer), signer)
+  t.ok(signer.includes(`ota-publish sign ${id}`), 'status names it without a passphrase')
+  t.ok(author.includes('2.0.0') && !author.includes(id), 'it does not await its author')
+  t.is((await team.run('b', 'why')).exit, 0, 'why needs no node')
   await team.must('b', 'sign', id)
   t.is(await pausing.ended, 0)
 

@@ -18,6 +18,7 @@ import { joinClauses } from '../../../../lib/publisher/dashboard/page/wording.ts
 const abort = remedy('to end this rollout', { kind: 'abort', release: 'two' })
 const needed: Outlook = {
   needsPerson: true,
+  reason: 'it failed on a',
   cause: 'failed',
   text: '2.0.0 needs a person: it failed on a\u001b[2J',
   remedies: [remedy('to publish a fix', { kind: 'release', channel: 'stable' }), abort]
@@ -91,7 +92,7 @@ test('a log gets the outlook when a new wait has lasted, or a person is needed',
     [46, 'failed', 'needed'],
     [47, 'nodes', 'again']
   ] as const) {
-    const outlook = { needsPerson: cause === 'failed', cause, text, remedies: [] }
+    const outlook = { needsPerson: cause === 'failed', cause, text, reason: text, remedies: [] }
     const fleet = { ...makeFleet('filling'), atMs: seconds * 1_000 }
     printer.print({ problems: [], rollouts: [{ channel: 'stable', outlook }], fleet })
   }
