@@ -8,7 +8,7 @@ import type { NodeWhy } from '../views/why.ts'
 import { askDaemon } from '../paths.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 
-/** `ota-node status`: exits with the code of the most severe condition. */
+/** `ota-node status`: exits with the code of the most severe condition, and never with 0 after a `PROBLEM`. */
 export async function status(context: CommandContext): Promise<CommandResult> {
   const view = await askDaemon<NodeStatus & OutputValue>(context, '/status')
   // Imported on demand, because the other commands of this file print only a message.
@@ -20,9 +20,15 @@ export async function status(context: CommandContext): Promise<CommandResult> {
   const advise = view.isPublic === true ? withoutSignersAdvice : String
   const lines = format(forOperator(view), Date.now()).map((line) => advise(line))
   context.out.result('status', view, context.out.completeHints(lines.join('\n')))
-  const { worst, configMistake } = view
+  const { worst, configMistake, problems = [] } = view
   if (worst !== null)
     return { data: view, code: worst, message: advise(describeAlarm(worst, view)) }
+  if (problems.some(({ severity }) => severity === 'critical'))
+    return {
+      data: view,
+      code: 'HEALTH_FAILED',
+      message: 'users are probably affected: see PROBLEM'
+    }
   if (configMistake?.isReloaded !== true) return { data: view }
   const message = `the new settings are not in force: ${escapeText(configMistake.text)}`
   return { data: view, code: 'RELOAD_FAILED', message }
@@ -35,20 +41,27 @@ export async function why(context: CommandContext): Promise<CommandResult> {
   // Imported on demand, because verifying the rollout position loads the crypto code.
   const { formatWhy } = await import('../views/why.ts')
   const { formatReleaseDetails } = await import('../views/release-details.ts')
+  const { forOperator } = await import('../views/operator-hints.ts')
+  const { commandLines } = await import('../../shared/command-rows.ts')
   const { hint, details } = view
-  const lines = [...(await missingApp(context, view)), ...formatWhy(view, context.out.options)]
-  const text = [...lines, ...(hint === undefined ? [] : [hint])].join('\n')
+  const isOwn = context.args.length === 0 && !context.out.options.json
+  const { problems = [], outlook } = isOwn
+    ? forOperator(await askDaemon<NodeStatus & OutputValue>(context, '/status'))
+    : {}
+  const commands = commandLines(
+    {
+      outlooks: outlook?.needsPerson === true ? [outlook] : [],
+      problems: problems.filter(({ explainedBy }) => explainedBy === undefined)
+    },
+    ({ kind }) => kind === 'node-why'
+  )
+  const lines = [...formatWhy(view, context.out.options), ...(hint === undefined ? [] : [hint])]
+  // Other commands send here the operator of an app that is down, to whom the node's turn says nothing.
+  const isDown = view.state === 'waiting' && problems.some(({ kind }) => kind === 'no-app')
+  const text = (isDown ? [...commands, ...lines] : [...lines, ...commands]).join('\n')
   // The release's notes and paths are not hints, and must not be completed.
   const about = details ? ['', ...formatReleaseDetails(details, context.out.options.long)] : []
   return context.out.conclude('why', view, [context.out.completeHints(text), ...about].join('\n'))
-}
-
-/** Other commands send here the operator of an app that is down, to whom the node's turn says nothing. */
-async function missingApp(context: CommandContext, view: NodeWhy): Promise<readonly string[]> {
-  const hasFailed = view.failures?.some(({ release }) => release !== view.release) === true
-  if (context.args.length > 0 || view.state !== 'waiting' || !hasFailed) return []
-  const { problems = [] } = await askDaemon<NodeStatus & OutputValue>(context, '/status')
-  return problems.filter(({ kind }) => kind === 'no-app').map(({ text }) => escapeText(text))
 }
 
 /** `ota-node restart`. An upgrade that is under way finishes first. */

@@ -104,7 +104,8 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   }
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
   for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code, view)}`])
-  return [...rows, ...failureRows(view.failures?.filter((one) => !isOvercome(view, one)))]
+  const failures = view.failures?.filter((one) => !isOvercome(view, one))
+  return [...rows, ...failureRows(failures, [view.running, view.next, view.previous, view.rollout])]
 }
 
 function peersText({ peers, whyNoPeers }: NodeStatus): string {

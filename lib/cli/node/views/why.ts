@@ -70,7 +70,7 @@ function whyLines(view: NodeWhy, { long }: { readonly long: boolean }): readonly
     ...(view.refusedVariables ? [view.refusedVariables] : []),
     ...(view.checkFailures ?? [])
   ]
-  const causes = [...shadow, ...formatTable(failureRows(failures))]
+  const causes = [...shadow, ...formatTable(failureRows(failures, [view]))]
   if (long) return [...head, ...formatConditions(conditions), ...formatPosition(view), ...causes]
   // Unchecked conditions no longer matter once the release is running.
   const shownResults = view.state === 'running' ? [false] : [false, null]
@@ -167,13 +167,21 @@ export function formatPosition({ release, place }: WhyView): readonly string[] {
   ]
 }
 
-/** Formats recent failures as table rows for `status` and `why`. */
-export function failureRows(failures: readonly ShownFailure[] = []): (readonly [string, string])[] {
+type Labelled = { readonly release: string | null; readonly label: string } | null
+
+/** Formats recent failures as table rows for `status` and `why`. `releases` give their labels. */
+export function failureRows(
+  failures: readonly ShownFailure[] = [],
+  releases: readonly Labelled[] = []
+): (readonly [string, string])[] {
+  const shown = new Set<string>()
   return failures.flatMap((failure) => {
     const { release, atMs, source } = failure
-    const cause = messageWithErrno(failure)
-    const head = `${release.slice(0, 8)} ${source} at ${formatTime(atMs)}: ${printable(cause)}`
-    return [['failure', head] as const, ...detailLines(failure).map((line) => ['', line] as const)]
+    const name = releases.find((one) => one?.release === release)?.label || release.slice(0, 8)
+    const cause = printable(messageWithErrno(failure))
+    const head = `${escapeText(name)} ${source} at ${formatTime(atMs)}: ${cause}`
+    const details = detailLines(failure, shown).map((line) => ['', line] as const)
+    return [['failure', head] as const, ...details]
   })
 }
 

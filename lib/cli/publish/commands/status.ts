@@ -10,7 +10,12 @@ import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { leadingRows } from '../../shared/outlook-rows.ts'
 import { stateName } from '../../shared/success-text.ts'
-import { awaitingRequests, requestRows, withRequests, type AwaitingRequest } from '../cosigning/awaiting-requests.ts'
+import {
+  awaitingRequests,
+  requestRows,
+  withRequests,
+  type AwaitingRequest
+} from '../cosigning/awaiting-requests.ts'
 import { countLine, requirePeers, followerLines } from '../output/nodes.ts'
 import { timeLeftText } from '../output/plan.ts'
 import { processLines } from '../output/processes.ts'

@@ -85,18 +85,18 @@ waits or failed. Above 1,024 nodes the list is a random sample. Exits 75 if no p
   },
   {
     name: 'why',
-    synopsis: ['NODE'],
-    description: `Shows the last failures of a node, with their output and failing routes. NODE is
-a name or key that "nodes" shows. The node encrypts its answer for the signers, so you need a
-signing key. Exits with 16 if the node does not share its failures, and with 75 if the node does
-not answer.`,
+    synopsis: ['[NODE]'],
+    description: `Shows the last failures of a node, with their output and failing routes, and every
+command that can help. NODE is a name or key that "nodes" shows. Without it, the command explains the
+fleet's current problems. Nodes encrypt their answers for the signers, so you need a signing key. Exits
+with 16 if NODE does not share its failures, and with 75 if it does not answer.`,
     flags: {
       channel: option('C', 'only the node of this channel, on a server that has several'),
       ...keyFlags,
       ...networkFlags
     },
     examples: ['web-7'],
-    args: { min: 1, max: 1, what: 'the name or key of a node' },
+    args: { min: 0, max: 1, what: 'the name or key of a node' },
     run: async (context) => (await import('../commands/why.ts')).why(context)
   },
   {

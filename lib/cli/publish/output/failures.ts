@@ -12,20 +12,29 @@ import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 
+/** `shown` has the errors that are already on the screen, as for `detailLines`. */
 export function failureLines(
   failure: ReportedFailure,
   trustState: TrustState,
-  nowMs: number
+  nowMs: number,
+  shown?: Set<string>
 ): readonly string[] {
   const { release, atMs, source, message, routes } = failure
   const known = findStoredRelease(trustState, release)
   const name = known === null ? toShortZ32(release) : releaseName(known)
   const age = formatAge(Math.max(0, nowMs - atMs))
-  const details = [...formatTable(routes.map(routeRow)), ...detailLines(failure)]
+  const details = [...formatTable(routes.map(routeRow)), ...detailLines(failure, shown)]
   return [
     `${name}, ${escapeText(source)}, ${age}: ${printable(message)}`,
     ...details.map((line) => `  ${line}`)
   ]
+}
+
+/** The cause in a few words, with its worst route. */
+export function failureCause({ message, routes: [route] }: ReportedFailure): string {
+  if (route === undefined || route.new.failed === 0) return printable(message)
+  const { failed, requests } = route.new
+  return `${printable(message)}; ${printable(route.name)} failed ${failed} of ${requests}`
 }
 
 export function failureData({ routes, fault, probe, output, ...failure }: ReportedFailure) {

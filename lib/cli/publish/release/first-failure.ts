@@ -20,8 +20,11 @@ import { openedReaderKey } from '../open-reader.ts'
 import { failureData, failureLines } from '../output/failures.ts'
 import { remedy } from '../../../core/problems/remedy.ts'
 
-/** `fleet` lets a hint name the node. */
-type FailurePrinter = (failed: readonly NodeRow[], fleet?: KnownNodes) => Promise<void>
+/** Returns the failure that it has printed, with its node's key. `fleet` lets a hint name the node. */
+type FailurePrinter = (
+  failed: readonly NodeRow[],
+  fleet?: KnownNodes
+) => Promise<(ReportedFailure & { readonly key: string }) | null>
 
 const answerMs = 4 * SECOND
 /** Later nodes are asked only if the earlier ones have nothing to show. */
@@ -100,7 +103,9 @@ export function failurePrinter(
       const { key, name } = node
       const [head, ...rest] = failureLines(failure, authority.trustState, publisher.clock.wallMs())
       const lines = [`first failure, on ${escapeText(name)}: ${head ?? ''}`, ...rest]
-      return out.result('first-failure', { key, name, ...failureData(failure) }, lines)
+      out.result('first-failure', { key, name, ...failureData(failure) }, lines)
+      return { ...failure, key }
     }
+    return null
   }
 }

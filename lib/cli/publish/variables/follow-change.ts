@@ -33,6 +33,7 @@ import {
 } from '../../../publisher/variables/change-result.ts'
 import { draftConfirmation } from '../../../publisher/variables/draft-confirmation.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { failureCause } from '../output/failures.ts'
 import { failurePrinter } from '../release/first-failure.ts'
 
 const waitMs = 10 * MINUTE
@@ -44,8 +45,7 @@ const overriddenText = "no app has changed: every node's own settings override t
 const causes: Readonly<Record<TrialReport['cause'], string>> = {
   start: 'the app exited or failed its probe at the handover',
   health: 'the app exited or became unhealthy',
-  errors:
-    'the app failed or delayed more requests, printed more errors, left a worker idle, or failed verify.run',
+  errors: 'the app measured worse with it',
   fleet: 'it has failed before',
   none: 'it failed'
 }
@@ -131,8 +131,7 @@ export async function followChange(
     const isLate = clock.steadyMs() >= endMs
     if (progress.state === 'failed' || (progress.state === 'reverting' && isLate)) {
       await confirm(following, 'failed')
-      await showFailure(following, reports)
-      throw failure(observation, reports, progress)
+      throw failure(observation, reports, progress, await showFailure(following, reports))
     }
     if (progress.state !== 'waiting' && progress.state !== 'reverting') {
       refuseLacking(progress)
@@ -223,11 +222,11 @@ function progressText(
   return `${applied.length} of ${pluralize(current.length, 'node')} have the change${now}`
 }
 
-/** Prints the app's last lines on the first server where it failed with the change. */
+/** Prints the app's last lines on the first server where it failed with the change, and returns that failure. */
 async function showFailure(
   { context, observation, reader }: Following,
   reports: readonly TrialReport[]
-): Promise<void> {
+) {
   const keys = reports
     .filter(({ result, cause }) => result === 'failed' && cause !== 'fleet')
     .map(({ key }) => toZ32(key))
@@ -237,18 +236,23 @@ async function showFailure(
     reader,
     ({ source }) => source === 'variables'
   )
-  await print(observation.observer.nodes.read().nodes.filter(({ key }) => keys.includes(key)))
+  return await print(
+    observation.observer.nodes.read().nodes.filter(({ key }) => keys.includes(key))
+  )
 }
 
 function failure(
   { peer }: Observation,
   reports: readonly TrialReport[],
-  { applied }: ChangeProgress
+  { applied }: ChangeProgress,
+  shown: Awaited<ReturnType<typeof showFailure>>
 ): OtaError {
   const failed = reports.filter(({ result }) => result === 'failed')
   const nameOf = (key: Uint8Array): string =>
     escapeText(peer.gossip?.names.nameOf(key) ?? toShortZ32(key))
-  const where = failed.map(({ key, cause }) => `on ${nameOf(key)}, ${causes[cause]}`).join('; ')
+  const causeOn = ({ key, cause }: TrialReport): string =>
+    cause === 'errors' && shown?.key === toZ32(key) ? failureCause(shown) : causes[cause]
+  const where = failed.map((one) => `on ${nameOf(one.key)}, ${causeOn(one)}`).join('; ')
   const kept =
     applied.length === 0
       ? 'every node has the previous values'

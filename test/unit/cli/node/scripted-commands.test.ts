@@ -20,6 +20,29 @@ test('status fails after a reload with a mistake, and still shows the node', asy
   t.is((await runNodeCli(['status', '--json', '--home', home], {})).final?.code, 'RELOAD_FAILED')
 })
 
+test('status fails whenever it prints PROBLEM, and why lists the commands', async (t) => {
+  const home = await t.tmp()
+  const { node } = await serveNode(t, home)
+  const status = await node.status()
+  const errors = { outcome: 'failed', count: 9, requests: 90, spanMs: 60_000, usualPpm: 0 }
+  const crashing = { name: 'mail', state: 'crashing', dueMs: null, exit: '' }
+  const samples = [
+    [{ errors }, 20],
+    [{ processes: [crashing] }, 20],
+    [{ processes: [{ ...crashing, state: 'missed' }] }, 0],
+    [{}, 0]
+  ] as const
+  for (const [faults, code] of samples) {
+    node.status = async () => ({ ...status, faults })
+    const { exit, stdout } = await runNodeCli(['status', '--home', home], {})
+    t.alike([exit, stdout.includes('PROBLEM')], [code, code !== 0], stdout)
+    t.is((await runNodeCli(['status', '--json', '--home', home], {})).exit, code)
+  }
+  node.status = async () => ({ ...status, faults: { processes: [crashing] } })
+  const { stdout } = await runNodeCli(['why', '--home', home], {})
+  t.ok(/ota-node logs .*--process mail/.test(stdout) && !stdout.includes('ota-node why'), stdout)
+})
+
 test('rollback waits unless a hook runs', { skip: process.platform === 'win32' }, async (t) => {
   const home = await t.tmp()
   const { node } = await serveNode(t, home, [], { isHookRunning })
