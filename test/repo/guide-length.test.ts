@@ -1,4 +1,4 @@
-/** Keeps the guides short. Thresholds, races and rare exceptions belong in spec/. */
+/** Keeps the guides short. Thresholds, races and rare exceptions belong in docs/reference/. */
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
 import { readSection } from '../support/docs/tables.ts'

@@ -74,7 +74,7 @@ export async function openSource(
   const bytes = recipeHash === null ? null : await workspace.disk.read(`${tree}/${recipeFile}`)
   if (recipeHash === null || bytes === null) {
     throw new OtaError('BAD_TREE', `the source has no ${recipeFile} at its top`, {
-      hint: 'it says how to build: see spec/source-builds.md'
+      hint: 'it says how to build: see docs/reference/release-inputs.md'
     })
   }
   if (signed !== null) requireSigned('recipe', recipeHash, signed.recipeHash)

@@ -213,7 +213,7 @@ const limits = v.strictObject({
 
 // The operator's commands around an upgrade. They run outside the jail, besides the release's.
 const hooks = v.strictObject({
-  // Exit codes: those of spec/migration-hooks.md, `mender` (21 retries) or `cosmovisor` (1 means no
+  // Exit codes: those of docs/reference/hooks.md, `mender` (21 retries) or `cosmovisor` (1 means no
   // hook, 31 retries).
   dialect: v.optional(v.picklist(['upswell', 'mender', 'cosmovisor']), 'upswell'),
   // Runs once for each new release, with `OTA_RELEASE`, `OTA_LABEL` and `OTA_NOTES`.

@@ -86,7 +86,7 @@ export type NodeEvent =
       readonly stage: number
     }
   | { readonly tag: 'halted' | 'completed'; readonly release: string }
-  /** An era was announced, scheduled or activated (spec/eras.md). */
+  /** An era was announced, scheduled or activated (docs/reference/eras.md). */
   | { readonly tag: 'era'; readonly name: string; readonly phase: string }
   /** A problem needs attention. `over` follows if it clears by itself. */
   | { readonly tag: 'alarm'; readonly code: string; readonly text: string }

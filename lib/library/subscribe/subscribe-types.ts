@@ -150,7 +150,7 @@ interface PeerEvent {
 /** A behaviour change that every node in the network makes at the same time. */
 export interface EraInfo {
   readonly name: string
-  /** `active` is permanent. See spec/eras.md for the other phases. */
+  /** `active` is permanent. See docs/reference/eras.md for the other phases. */
   readonly phase: EraPhase
   /** When it begins: `time:N` (unix ms) or a counter such as `height:N`; null if unscheduled. */
   readonly date: string | null

@@ -78,7 +78,7 @@ export async function runDifferential({ folder, signal, log }: CaseContext): Pro
     (text) => !patterns.some(([, pattern]) => pattern.test(text))
   )
   assert.equal(unexplained.join('\n'), '')
-  const guide = readFileSync(join(repoRoot, 'spec/containers.md'), 'utf8')
+  const guide = readFileSync(join(repoRoot, 'docs/reference/containers.md'), 'utf8')
   for (const [row, pattern] of patterns) {
     assert.ok(guide.includes(`\n| ${row} `), `the guide explains "${row}"`)
     assert.ok(

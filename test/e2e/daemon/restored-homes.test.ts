@@ -1,4 +1,4 @@
-// Restores and repairs of a node, as described in docs/operating.md and spec/home.md.
+// Restores and repairs of a node, as described in docs/operating.md and docs/reference/home.md.
 import test from 'brittle'
 import { execFileSync } from 'node:child_process'
 import { statSync } from 'node:fs'

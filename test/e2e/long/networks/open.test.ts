@@ -1,4 +1,4 @@
-/** A row of the table of networks in spec/connectivity.md; scenario.ts has the steps and assertions. */
+/** A row of the table of networks in docs/reference/networks.md; scenario.ts has the steps and assertions. */
 import { testPublisherOn } from './scenario.ts'
 
 testPublisherOn('open')

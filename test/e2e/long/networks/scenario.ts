@@ -21,7 +21,7 @@ const idleMs = 75 * SECOND
 
 /** The guide's table says which pairs connect with the default settings. */
 function connectsByDefault(publisher: NetworkKind, server: NetworkKind): boolean {
-  const lines = readFileSync(join(repoRoot, 'spec/connectivity.md'), 'utf8').split('\n')
+  const lines = readFileSync(join(repoRoot, 'docs/reference/networks.md'), 'utf8').split('\n')
   const rows = lines.map((line) => line.split('|').map((cell) => cell.trim().toLowerCase()))
   const header = rows.find((cells) => cells[1] === 'publisher')
   const row = rows.find((cells) => cells[1] === publisher.toLowerCase())
