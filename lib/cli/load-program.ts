@@ -1,6 +1,6 @@
 /** Loads a program from its bundle, which starts in a third of the time of its thousand modules. */
 import { readFileSync, statSync } from 'node:fs'
-import { SourceMap, type SourceMapPayload } from 'node:module'
+import { enableCompileCache, SourceMap, type SourceMapPayload } from 'node:module'
 import { fileURLToPath } from 'node:url'
 
 export type ProgramName = 'ota-node' | 'ota-publish'
@@ -30,8 +30,18 @@ export async function loadProgram<T>(
   process.on('SIGUSR1', () => undefined)
   const isLight = lightCommands[program].includes(process.argv[2] ?? 'help')
   if (isLight || !hasCurrentBundle(program)) return await unbundled()
+  // A daemon would keep the cache in memory for as long as it runs.
+  if (process.argv[2] !== 'daemon') await cacheCompiledCode()
   mapStackTraces(bundleOf(program))
   return (await import(bundleOf(program).href)) as T
+}
+
+async function cacheCompiledCode(): Promise<void> {
+  const uid = process.geteuid?.()
+  if (uid === undefined || 'NODE_DISABLE_COMPILE_CACHE' in process.env) return
+  const { compileCacheFolder } = await import('./compile-cache.ts')
+  const folder = compileCacheFolder(process.env, uid)
+  if (folder !== null) enableCompileCache(folder)
 }
 
 /** Makes stack traces name source lines. The map is read when the first trace is formatted. */
