@@ -1,3 +1,4 @@
+import type { NodePoller } from '../fleet/node-poller.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import type { Authority } from '../../core/authority/authority.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
@@ -51,6 +52,8 @@ export class PeerSession {
   readonly network: PublisherNetworkOptions | null
   /** The nodes as last counted. Taking the store from a seeder ends the connections and their reports. */
   countedNodes: readonly NodeRow[] = []
+  /** The poll of the nodes that the last sync began. */
+  poller: NodePoller | null = null
   readonly #operation: OperationOptions
   readonly #queue = new SerialQueue()
   readonly #closing = new AbortController()

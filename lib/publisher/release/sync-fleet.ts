@@ -3,6 +3,7 @@ import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { ownsFeed } from '../network/local-feeds.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import { syncHome } from '../network/sync-home.ts'
+import { pollMs } from '../network/sync.ts'
 import type { Operation } from '../context.ts'
 import { isOnlySource, type SyncResult } from '../network/sync-need.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
@@ -14,8 +15,15 @@ import { mergeNodes, readKnownNodes } from '../members/known-nodes.ts'
 import { callRoll } from './roll-call.ts'
 import { countInstallations } from '../members/audience.ts'
 
+/** A count ends after this time, and then includes the nodes that have not answered. */
 const COUNT_MS = 10 * SECOND
+/** Unless every known node has answered, the count must stay the same for this long. */
 const STABLE_MS = 2 * SECOND
+/**
+ * When a count starts its sync rounds. Memberships and the census that depends on them take separate
+ * rounds, and a round with a nearby peer ends within milliseconds.
+ */
+const ROUNDS_MS = [0, 50, 250, SECOND, 2 * SECOND]
 /** A server reports at least every ten minutes. */
 const RECENT_MS = 11 * MINUTE
 
@@ -26,12 +34,28 @@ const RECENT_MS = 11 * MINUTE
 export async function syncFleet(operation: Operation, session: PeerSession): Promise<SyncResult> {
   const isUsual = await ownsFeed(session.publisher, session.authority.trustState)
   const need = { subject: 'releases', refuses: isUsual ? 'if-new' : 'always' } as const
+  const { publisher, authority, peer } = session
+  const poller = (session.poller = await createPoller(session))
+  const home = { publisher, authority, peer, hasHeardAll: () => poller.hasHeardAll() }
   // The operation's timeout is for the rollout.
-  const result = await syncHome({ ...operation, timeoutMs: null }, session, need)
+  const result = await syncHome({ ...operation, timeoutMs: null }, home, need)
   if (result === 'unanswered' && session.whyNoPeers !== null && !(await isOnlySource(session)))
     operation.out.note(session.whyNoPeers)
   await session.peer.rememberInService()
   return result
+}
+
+async function createPoller({ publisher, authority, peer }: PeerSession): Promise<NodePoller> {
+  const poller = new NodePoller(publisher.clock, authority, peer)
+  poller.remember(await readKnownNodes(publisher))
+  return poller
+}
+
+/** Nodes answer one poll a second, so a count uses the sync's poll if all have just answered it. */
+async function pollerForCount(session: PeerSession): Promise<NodePoller> {
+  const { poller } = session
+  const isCurrent = poller !== null && poller.connectedForMs <= STABLE_MS && poller.hasHeardAll()
+  return isCurrent ? poller : await createPoller(session)
 }
 
 /**
@@ -44,14 +68,14 @@ export async function countChannel(
   session: PeerSession,
   channel: string
 ): Promise<ChannelCount | null> {
-  const { publisher, authority, peer } = session
+  const { publisher, peer } = session
   const { clock } = publisher
-  const poller = new NodePoller(clock, authority, peer)
+  const poller = await pollerForCount(session)
   const known = await readKnownNodes(publisher)
   const startMs = clock.steadyMs()
   let count: ChannelCount = { nodes: 0, keys: [], counted: [], missing: [] }
   let changedMs = startMs
-  for (let tick = 0; clock.steadyMs() < startMs + COUNT_MS; tick++) {
+  for (let rounds = 0; clock.steadyMs() < startMs + COUNT_MS;) {
     signal.throwIfAborted()
     const list = poller.read()
     if (list.peers === 0) break
@@ -63,11 +87,15 @@ export async function countChannel(
     count = { nodes, keys, counted, missing }
     const isFresh = heard.every(({ seenMs }) => list.atMs - seenMs <= poller.connectedForMs)
     const isSure = counted.length === 0 && (poller.isComplete || isFresh)
-    if (clock.steadyMs() >= changedMs + STABLE_MS && isSure && peer.isSettled(startMs)) break
-    // Memberships and the census that depends on them take separate rounds.
-    if (tick % 2 === 0 && tick <= 4) peer.gossip?.startSyncRound()
+    const isFinal = clock.steadyMs() >= changedMs + STABLE_MS || poller.hasHeardAll()
+    if (isFinal && isSure && peer.isSettled(startMs)) break
+    const waitedMs = clock.steadyMs() - startMs
+    if (waitedMs >= (ROUNDS_MS[rounds] ?? Infinity)) {
+      rounds += 1
+      peer.gossip?.startSyncRound()
+    }
     out.progress('counting nodes', String(nodes))
-    await sleep(clock, SECOND / 2, signal)
+    await sleep(clock, pollMs(waitedMs), signal)
   }
   await peer.saveCensus()
   const installations = await countPrograms(signal, session, poller, channel)

@@ -17,6 +17,7 @@ import {
   beginRelease,
   draftCandidate,
   hasSameOrder,
+  publishAfterPacking,
   publishRelease
 } from '../release/publish-release.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -32,7 +33,12 @@ import {
 } from '../../../publisher/drafts/request.ts'
 import { warnOfOlderNodes } from '../../../publisher/fleet/node-versions.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
-import { finishPack, scanFolder, type ScannedFolder } from '../../../publisher/operations/pack.ts'
+import {
+  finishPack,
+  scanFolder,
+  type PatchSettings,
+  type ScannedFolder
+} from '../../../publisher/operations/pack.ts'
 import {
   releaseOf,
   type ReleaseContent,
@@ -72,49 +78,75 @@ export async function release(context: CommandContext): Promise<CommandResult> {
     beforeUnpack: () => offerOtaJson(context, publisher, resolve(input))
   })
   if (answers.length === 0) await checkLabel(publisher, settings, first)
-  const scanned = await scanInput(context, publisher, first, settings.channel)
-  const all = [scanned]
-  for (const tree of rest) all.push(await scanInput(context, publisher, tree, settings.channel))
-  const finish = async (session: PeerSession): Promise<ReleaseContent['packs']> => {
-    const findTrees = baseTreeFinder(context, session)
-    const packs = []
-    const needs = new Map(
-      all.flatMap(({ required }) => (required ? [[required.version, required]] : []))
-    )
-    for (const need of needs.values())
-      await warnOfOlderNodes(context, session, settings.channel, need)
-    for (const tree of all) {
-      const { file } = await finishPack(context, publisher, tree, {
-        ...patches,
-        findTrees,
-        mayBeBase: sameAppFilter(context, session, settings.channel, tree.otaJson)
-      })
-      packs.push({ file, otaJson: tree.otaJson })
-    }
-    return packs
+  const scan = async (): Promise<ScannedTrees> => {
+    const all: ScannedTrees = [await scanInput(context, publisher, first, settings.channel)]
+    for (const tree of rest) all.push(await scanInput(context, publisher, tree, settings.channel))
+    return all
   }
+  const packing = { publisher, channel: settings.channel, patches }
   if (answers[0] !== undefined) {
-    const answered = await findAnswered(publisher, answers[0], scanned)
+    const all = await scan()
+    const answered = await findAnswered(publisher, answers[0], all[0])
+    const finish = (session: PeerSession) => finishPacks(context, session, all, packing)
     return await resume(context, publisher, settings, { ...answered, finish })
   }
-  const contents = all.map((tree) => contentsOf(tree, input, allowedSecrets(context)))
-  for (const one of contents) refuseSecrets(one, allowSecretsHint)
   const others = await readPacks(publisher, flags.list('pack'))
-  const app = new AppFolder(publisher.disk, scanned.file.folder)
-  const label =
-    settings.label ?? (scanned.otaJson.version || first.label || (await app.packageJson()).version)
-  if (label === null) for (const text of await app.pyprojectWarnings()) context.out.note(text)
-  return await publishRelease(context, publisher, 'files', async (session) => {
-    for (const one of contents)
-      await refuseIgnored(context, { publisher, session, channel: settings.channel }, one)
-    const selection = await draftCandidate(context, session, {
-      artifacts: [...all, ...others.packs].map(({ file }) => file.artifact),
-      settings: { ...settings, label },
-      defaultLabel: label ?? (await app.version()),
-      prepare: async () => ({ ...others, packs: [...(await finish(session)), ...others.packs] })
-    })
-    return { ...selection, builds: context.dryRun ? buildsOf(all, input) : [] }
+  return await publishAfterPacking(context, publisher, 'files', async () => {
+    const all = await scan()
+    const contents = all.map((tree) => contentsOf(tree, input, allowedSecrets(context)))
+    for (const one of contents) refuseSecrets(one, allowSecretsHint)
+    const [{ file, otaJson }] = all
+    const app = new AppFolder(publisher.disk, file.folder)
+    const label =
+      settings.label ?? (otaJson.version || first.label || (await app.packageJson()).version)
+    if (label === null) for (const text of await app.pyprojectWarnings()) context.out.note(text)
+    return async (session) => {
+      for (const one of contents)
+        await refuseIgnored(context, { publisher, session, channel: settings.channel }, one)
+      const selection = await draftCandidate(context, session, {
+        artifacts: [...all, ...others.packs].map((pack) => pack.file.artifact),
+        settings: { ...settings, label },
+        defaultLabel: label ?? (await app.version()),
+        prepare: async () => ({
+          ...others,
+          packs: [...(await finishPacks(context, session, all, packing)), ...others.packs]
+        })
+      })
+      return { ...selection, builds: context.dryRun ? buildsOf(all, input) : [] }
+    }
   })
+}
+
+type ScannedTrees = [ScannedFolder, ...ScannedFolder[]]
+
+/** Makes the patches of each platform's tree. */
+async function finishPacks(
+  context: CommandContext,
+  session: PeerSession,
+  all: ScannedTrees,
+  { publisher, channel, patches }: Packing
+): Promise<ReleaseContent['packs']> {
+  const findTrees = baseTreeFinder(context, session)
+  const packs = []
+  const needs = new Map(
+    all.flatMap(({ required }) => (required ? [[required.version, required]] : []))
+  )
+  for (const need of needs.values()) await warnOfOlderNodes(context, session, channel, need)
+  for (const tree of all) {
+    const { file } = await finishPack(context, publisher, tree, {
+      ...patches,
+      findTrees,
+      mayBeBase: sameAppFilter(context, session, channel, tree.otaJson)
+    })
+    packs.push({ file, otaJson: tree.otaJson })
+  }
+  return packs
+}
+
+interface Packing {
+  readonly publisher: PublisherContext
+  readonly channel: string
+  readonly patches: PatchSettings
 }
 
 function buildsOf(trees: readonly ScannedFolder[], name: string): readonly OwnBuild[] {

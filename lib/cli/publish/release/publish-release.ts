@@ -165,6 +165,8 @@ export async function beginRelease(
   return { publisher, settings: await withChannel(publisher, settings) }
 }
 
+type Select = (session: PeerSession) => Promise<Selection | { readonly result: CommandResult }>
+
 /**
  * Syncs, takes the draft from `select`, has it signed, commits it and follows its rollout. If nothing
  * needs publishing, `select` returns the result instead.
@@ -173,7 +175,17 @@ export async function publishRelease(
   context: CommandContext,
   publisher: PublisherContext,
   kind: ReleaseOrigin | 'promotion',
-  select: (session: PeerSession) => Promise<Selection | { readonly result: CommandResult }>
+  select: Select
+): Promise<CommandResult> {
+  return await publishAfterPacking(context, publisher, kind, async () => select)
+}
+
+/** Like `publishRelease`. `pack` runs while the session looks for its peers, and before the sync. */
+export async function publishAfterPacking(
+  context: CommandContext,
+  publisher: PublisherContext,
+  kind: ReleaseOrigin | 'promotion',
+  pack: () => Promise<Select>
 ): Promise<CommandResult> {
   const origin = kind === 'promotion' ? 'files' : kind
   const authority = await requireAuthority(publisher)
@@ -184,6 +196,7 @@ export async function publishRelease(
     return await withSession(context, home, async (session) => {
       await proveSigner(context, session)
       await startSeeding(context, session)
+      const select = await pack()
       const sync = await syncFleet(context, session)
       const draftedFrom = authority.trustState
       const selected = await select(session)
