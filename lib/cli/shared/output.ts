@@ -1,6 +1,11 @@
+import { createRequire } from 'node:module'
+import { styleText } from 'node:util'
+import type { createLogUpdate } from 'log-update'
+import type wrapAnsi from 'wrap-ansi'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import { toZ32, toShortZ32 } from '../../core/trust/z32.ts'
+import type { Tone } from '../../publisher/fleet/types.ts'
 import type { HintCompleter } from './command-hints.ts'
 
 /** The `data` of an NDJSON line. Bytes are written as z-base-32. */
@@ -14,7 +19,13 @@ export type OutputValue =
   | { readonly [key: string]: OutputValue | undefined }
 
 /** The part of stdout or stderr that the CLI uses. */
-export interface OutputStream extends Screen {
+export interface OutputStream {
+  write(text: string): unknown
+  /** Of a terminal. They are 0 if it does not know its size. */
+  readonly columns?: number | undefined
+  readonly rows?: number | undefined
+  /** Of a terminal. It follows `NO_COLOR`, `FORCE_COLOR` and `TERM`. */
+  hasColors?(): boolean
   once?(event: 'error', listener: () => void): unknown
   readonly isTTY?: boolean | undefined
 }
@@ -43,6 +54,11 @@ export interface FinalResult {
 
 const FRAME_MS = 250
 
+const colours = { good: 'green', busy: 'cyan', warn: 'yellow', bad: 'red', muted: 'dim' } as const
+
+/** The libraries for terminals are loaded on first use, which most commands never reach. */
+const require = createRequire(import.meta.url)
+
 /**
  * A command's output. Results go to stdout, diagnostics and progress to stderr. With `--json`,
  * stdout carries only NDJSON: one `{"tag","data"}` per line, ending with `final`.
@@ -51,7 +67,7 @@ export class Output {
   readonly #out: OutputStream
   readonly #err: OutputStream
   readonly options: OutputOptions
-  readonly #live: LiveLines
+  #redraw: ReturnType<typeof createLogUpdate> | null = null
   readonly #loggedPhases = new Set<string>()
   #shownAtMs = 0
   #phase = ''
@@ -60,7 +76,6 @@ export class Output {
     this.#out = out
     this.#err = err
     this.options = options
-    this.#live = new LiveLines(err)
   }
 
   /** Prints `text`, or `{tag, data}` with `--json`. Pass null text for a JSON-only result. */
@@ -120,7 +135,17 @@ export class Output {
     if (nowMs - this.#shownAtMs < FRAME_MS && phase === this.#phase) return
     this.#phase = phase
     this.#shownAtMs = nowMs
-    this.#live.draw([`${phase} ${text}`])
+    this.#draw([`${phase} ${text}`])
+  }
+
+  /** The size of the terminal that gets the results; null if they go elsewhere. */
+  get terminalSize(): { readonly columns: number; readonly rows: number } | null {
+    return this.#out.isTTY === true ? sizeOf(this.#out) : null
+  }
+
+  /** Whether `status` can redraw lines in place. */
+  get isLive(): boolean {
+    return this.#showsProgress() && this.#out.isTTY === true && this.#err.isTTY === true
   }
 
   /**
@@ -128,16 +153,42 @@ export class Output {
    * to a terminal; the caller then prints changes with `result`.
    */
   status(lines: readonly string[]): boolean {
-    if (!this.#showsProgress() || this.#out.isTTY !== true || this.#err.isTTY !== true) return false
+    if (!this.isLive) return false
     this.#phase = ''
-    this.#live.draw(lines)
+    this.#draw(lines)
     return true
+  }
+
+  /** Colours a part of a result, if that goes to a terminal which wants colours. */
+  paint(tone: Tone, text: string): string {
+    if (this.#out.hasColors?.() !== true) return text
+    return styleText(colours[tone], text, { validateStream: false })
   }
 
   /** Erases the progress or status, if one is shown. */
   clear(): void {
     this.#phase = ''
-    this.#live.clear()
+    this.#redraw?.clear()
+  }
+
+  /** If the lines do not fit, the first ones stay. The cursor stays visible, so no exit has to restore it. */
+  #draw(lines: readonly string[]): void {
+    const err = this.#err
+    const terminal = {
+      isTTY: true,
+      write: (text: string) => err.write(text),
+      get columns() {
+        return sizeOf(err).columns
+      },
+      get rows() {
+        return sizeOf(err).rows
+      }
+    }
+    const library = require('log-update') as { readonly createLogUpdate: typeof createLogUpdate }
+    // Cast: the library uses only these members of a stream.
+    this.#redraw ??= library.createLogUpdate(terminal as NodeJS.WriteStream, { showCursor: true })
+    const rows = lines.flatMap((line) => wrapText(line, terminal.columns))
+    this.#redraw(rows.slice(0, terminal.rows - 1).join('\n'))
   }
 
   #showsProgress(): boolean {
@@ -190,58 +241,15 @@ function stringify(value: { readonly [key: string]: OutputValue | undefined }): 
   return JSON.stringify(toJsonValue(value))
 }
 
-/** The part of a terminal that `LiveLines` uses. */
-interface Screen {
-  write(text: string): unknown
-  readonly columns?: number | undefined
-  readonly rows?: number | undefined
+function sizeOf({ columns, rows }: OutputStream): { columns: number; rows: number } {
+  return { columns: columns || 80, rows: rows || 24 }
 }
 
-const DEFAULT_COLUMNS = 80
-const DEFAULT_ROWS = 24
-const ERASE_LINE = '\r\u001b[K'
-const CURSOR_UP = '\u001b[A'
-
-/** The last lines of a terminal, which are redrawn in place. */
-class LiveLines {
-  readonly #terminal: Screen
-  #rows: readonly string[] = []
-
-  constructor(terminal: Screen) {
-    this.#terminal = terminal
-  }
-
-  /** Replaces the lines. Long ones are wrapped here, so that their height is known. */
-  draw(lines: readonly string[]): void {
-    const width = Math.max(1, (this.#terminal.columns || DEFAULT_COLUMNS) - 1)
-    const height = Math.max(1, (this.#terminal.rows || DEFAULT_ROWS) - 1)
-    const rows = lines.flatMap((line) => wrap(line, width)).slice(0, height)
-    if (rows.join('\n') === this.#rows.join('\n')) return
-    const erase = this.#rows.map(() => ERASE_LINE).join(CURSOR_UP)
-    this.#terminal.write(erase + rows.join('\n'))
-    this.#rows = rows
-  }
-
-  clear(): void {
-    this.draw([])
-  }
-}
-
-/** Breaks at a space where possible. A character outside Latin scripts may take two columns. */
-function wrap(line: string, width: number): readonly string[] {
-  const rows: string[] = []
-  let row = ''
-  for (const char of line) {
-    if (row !== '' && columnsOf(row + char) > width) {
-      const cut = row.lastIndexOf(' ') + 1 || row.length
-      rows.push(row.slice(0, cut).trimEnd())
-      row = row.slice(cut)
-    }
-    row += char
-  }
-  return [...rows, row]
-}
-
-function columnsOf(text: string): number {
-  return text.replace(/[\u1100-\u{10ffff}]/gu, '..').length
+/** Breaks a line at spaces, and within a word that is wider than `columns`. */
+export function wrapText(line: string, columns: number): readonly string[] {
+  // No character takes more than two columns.
+  if (2 * line.length <= columns) return [line]
+  const { default: wrap } = require('wrap-ansi') as { readonly default: typeof wrapAnsi }
+  const indent = ' '.repeat(line.length - line.trimStart().length)
+  return (indent + wrap(line, Math.max(1, columns - indent.length), { hard: true })).split('\n')
 }

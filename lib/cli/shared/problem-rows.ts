@@ -1,3 +1,4 @@
+/** The rows for problems and outlooks, each with its recommended command. `why` lists the other commands. */
 import { escapeText, formatTable, pluralize } from '../../core/base/format-text.ts'
 import { isOtherChannel, serviceName } from '../../core/problems/name-nodes.ts'
 import {
@@ -6,67 +7,90 @@ import {
   type KnownNodes
 } from '../../publisher/dashboard/page/wording.ts'
 import type { Remedy } from '../../core/problems/remedy.ts'
-import type { Problem } from '../../core/problems/types.ts'
+import type { Outlook, Problem } from '../../core/problems/types.ts'
 
-type Row = readonly [string, string]
+/** A row without a label has the command for the row before it. */
+type Row = readonly [label: string, text: string]
 
 const shownMax = 10
 
 interface RowOptions {
+  /** False on a node, whose problems are all its own. */
   readonly hasNames?: boolean
   readonly hasChannels?: boolean
   /** Lets commands name the nodes. */
   readonly fleet?: KnownNodes | undefined
-  /** The `remedyId` of each command that a log already has. */
-  readonly known?: ReadonlySet<string>
+  /** Whether the view already has a command for this problem. */
+  readonly isAdvised?: (problem: Problem) => boolean
 }
 
-/** One node's failure explains those of the same release on the others. */
-export function remedyId({ release, kind }: Problem, remedy: Remedy): string {
-  const isShared = (kind === 'failed' || kind === 'regression') && remedy.kind === 'why'
-  return isShared ? `why ${release}` : remedy.command
+interface ChannelOutlook {
+  readonly channel: string
+  readonly release?: string | undefined
+  readonly outlook?: Outlook | undefined
 }
 
-/**
- * The worst problems as rows of a table. A command that helps with several in a row follows the last
- * of them.
- */
-export function problemRows(
-  all: readonly Problem[],
-  { hasNames = true, hasChannels = false, fleet, known }: RowOptions = {}
+/** Critical problems, the outlook of each rollout, and then the other problems. */
+export function leadingRows(
+  problems: readonly Problem[],
+  rollouts: readonly ChannelOutlook[],
+  options: RowOptions
 ): Row[] {
+  const isAdvised = (problem: Problem): boolean => isAdvisedBy(rollouts, problem)
+  const rows = problemRows(problems, { ...options, isAdvised })
+  const firstWarning = rows.findIndex(([label]) => label === 'problem')
+  return rows.toSpliced(
+    firstWarning < 0 ? rows.length : firstWarning,
+    0,
+    ...outlookRows(rollouts, options)
+  )
+}
+
+/** An outlook that needs a person has the one command for all problems of its release. */
+export function isAdvisedBy(rollouts: readonly ChannelOutlook[], problem: Problem): boolean {
+  return rollouts.some(
+    ({ release, outlook }) => outlook?.needsPerson && release === problem.release
+  )
+}
+
+export function outlookRows(rollouts: readonly ChannelOutlook[], options: RowOptions): Row[] {
+  return rollouts
+    .flatMap(({ channel, outlook }) => (outlook ? { channel, ...outlook } : []))
+    .toSorted((a, b) => Number(b.needsPerson) - Number(a.needsPerson))
+    .flatMap(({ channel, text, remedies: [first] }): Row[] => [
+      ['outlook', escapeText(options.hasChannels ? `channel ${channel}: ${text}` : text)],
+      ...commandRows(first, ', run', options)
+    ])
+}
+
+/** The worst problems. A command that helps with several in a row follows the last of them. */
+export function problemRows(all: readonly Problem[], options: RowOptions = {}): Row[] {
+  const { hasNames = true, hasChannels = false, isAdvised } = options
   const problems = distinctProblems(all)
   const shown = problems.slice(0, shownMax)
   const namesChannels = hasChannels || problems.some(({ channel }) => isOtherChannel(channel))
-  const rows = shown.flatMap((problem, index): Row[] => {
-    const { severity, channel, node, text, remedies } = problem
+  const commands = shown.map((one) => (isAdvised?.(one) ? undefined : one.remedies[0]))
+  const rows = shown.flatMap(({ severity, channel, node, text }, index): Row[] => {
     const group = namesChannels && channel !== null ? `channel ${channel}: ` : ''
     const named = node ? `${serviceName(node.name, channel, namesChannels)}: ` : group
-    const subject = hasNames ? named : ''
-    const next = shown[index + 1]
-    const later = new Set(next?.remedies.map((remedy) => remedyId(next, remedy)))
-    // The order of a problem's commands matters, so the first is not left for later if another stays.
-    const lastOwn = remedies.findLastIndex((remedy) => !later.has(remedyId(problem, remedy)))
-    const isNew = (id: string, at: number): boolean =>
-      (!later.has(id) || (at === 0 && lastOwn > 0)) && known?.has(id) !== true
+    const isRepeated =
+      commands[index]?.command === commands[index + 1]?.command &&
+      shown[index + 1]?.severity === severity
     return [
-      [severity === 'critical' ? 'PROBLEM' : 'problem', escapeText(subject + text)],
-      ...remedies
-        .filter((remedy, at) => isNew(remedyId(problem, remedy), at))
-        .map((remedy): Row => [
-          '',
-          `  ${escapeText(remedy.purpose)}: ${escapeText(fleet ? withNodeName(remedy, fleet) : remedy.command)}`
-        ])
+      [severity === 'critical' ? 'PROBLEM' : 'problem', escapeText((hasNames ? named : '') + text)],
+      ...commandRows(isRepeated ? undefined : commands[index], '', options)
     ]
   })
   const more = problems.length - shown.length
   return more === 0 ? rows : [...rows, ['', `${pluralize(more, 'more problem')}; --json lists all`]]
 }
 
-export function problemLines(
-  problems: readonly Problem[],
-  hasChannels = false,
-  options: RowOptions = {}
-): readonly string[] {
-  return formatTable(problemRows(problems, { ...options, hasChannels }))
+export function problemLines(problems: readonly Problem[]): readonly string[] {
+  return formatTable(problemRows(problems))
+}
+
+function commandRows(remedy: Remedy | undefined, verb: string, { fleet }: RowOptions): Row[] {
+  if (remedy === undefined) return []
+  const command = fleet ? withNodeName(remedy, fleet) : remedy.command
+  return [['', escapeText(`  ${remedy.purpose}${verb}: ${command}`)]]
 }

@@ -1,14 +1,12 @@
 /** Says which evidence a rollout is waiting for, from what its nodes report about their pace. */
-import { evictOldest } from '../../core/base/collections.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { AwaitedEvidence, AwaitedKind, RisePace } from '../../core/records/node-pace.ts'
 import { describeRisePace } from '../estimate/fleet-pace.ts'
-import { lacksApp, type ObservedRollout } from './rollout-state.ts'
+import { lacksApp } from './rollout-state.ts'
 import type { NodeRow } from './types.ts'
 
 const namedMax = 3
-const countsMax = 4_096
 
 const count = (value: number): string => value.toLocaleString('en-US')
 
@@ -38,29 +36,6 @@ function describe(awaits: AwaitedEvidence): string {
   return Object.hasOwn(texts, awaits.kind) ? texts[awaits.kind as AwaitedKind](awaits) : ''
 }
 
-const recountedText = ' (counted anew, without those of its warm-up or of an earlier attempt)'
-
-/** Notices that a node has dropped requests that it had counted, so that its progress runs backwards. */
-export class RequestCounts {
-  /** By release and node. */
-  readonly #counts = new Map<string, { readonly requests: number; readonly hasDropped: boolean }>()
-
-  /** The keys of the nodes that have done so with this release. */
-  observe({ nodes, release }: Pick<ObservedRollout, 'nodes' | 'release'>): ReadonlySet<string> {
-    const recounted = new Set<string>()
-    for (const { key, release: running, pace } of nodes) {
-      if (running !== release || pace?.awaits?.kind !== 'requests') continue
-      const { requests } = pace.awaits
-      const last = this.#counts.get(`${release} ${key}`)
-      const hasDropped = last !== undefined && (last.hasDropped || requests < last.requests)
-      this.#counts.set(`${release} ${key}`, { requests, hasDropped })
-      if (hasDropped) recounted.add(key)
-    }
-    evictOldest(this.#counts, countsMax)
-    return recounted
-  }
-}
-
 export interface Awaited {
   /** For example `web-2: 640 of 1,000 requests`. It quotes names, so escape it for a terminal. */
   readonly text: string | null
@@ -72,8 +47,7 @@ export interface Awaited {
 export function findAwaited(
   nodes: readonly NodeRow[],
   release: string,
-  pending: ReadonlySet<string>,
-  recounted?: ReadonlySet<string>
+  pending: ReadonlySet<string>
 ): Awaited {
   const isAwaited = (node: NodeRow, { kind }: AwaitedEvidence): boolean =>
     kind === 'shadow'
@@ -86,10 +60,7 @@ export function findAwaited(
   const times = awaited.flatMap(({ node, awaits: { leftMs } }) =>
     leftMs === null ? [] : Math.max(SECOND, leftMs - node.ageMs)
   )
-  const parts = awaited.map(({ node, awaits }) => {
-    const isRecounted = awaits.kind === 'requests' && recounted?.has(node.key) === true
-    return `${node.name}: ${describeNode(node, awaits)}${isRecounted ? recountedText : ''}`
-  })
+  const parts = awaited.map(({ node }) => `${node.name}: ${describeAwaited(node)}`)
   const more = parts.length > namedMax ? [`${parts.length - namedMax} more`] : []
   return {
     text: parts.length === 0 ? null : [...parts.slice(0, namedMax), ...more].join('; '),
@@ -110,6 +81,8 @@ export interface StepFacts {
   readonly isInDoubt: boolean
   /** Whether a node cannot time what it awaits. */
   readonly isUntimed: boolean
+  /** The lowest share of its needed requests that a node has counted; null if none waits for requests. */
+  readonly requestShare?: number | null
   /** The nodes that wait for a reading to rise, each with the age of its version. */
   readonly rises: readonly { readonly rises: RisePace; readonly ageMs: number }[]
 }
@@ -128,6 +101,9 @@ export function findStepFacts(
   const running = nodes.filter((node) => node.release === release)
   const measured = running.filter(({ key }) => pending.has(key))
   const kinds = measured.flatMap(({ pace }) => pace?.awaits ?? [])
+  const shares = kinds.flatMap(({ kind, requests, needed }) =>
+    kind === 'requests' ? requests / Math.max(1, needed) : []
+  )
   const ages = running
     .filter(({ key }) => stage?.has(key) ?? true)
     .flatMap((node) => runningMs(node) ?? [])
@@ -140,6 +116,7 @@ export function findStepFacts(
       kinds.some(({ kind }) => kind === 'doubt') ||
       nodes.some((node) => pending.has(node.key) && lacksApp(node)),
     isUntimed: kinds.some(({ kind, leftMs }) => leftMs === null && kind !== 'idle'),
+    requestShare: shares.length === 0 ? null : Math.min(...shares),
     rises: measured.flatMap((node) => {
       const rises = awaitedRises(node)
       return rises === null ? [] : { rises, ageMs: runningMs(node) ?? 0 }
@@ -165,7 +142,10 @@ function describeTimeWithFaults({ faults = {} }: NodeRow, awaits: AwaitedEvidenc
   return hasFailedBefore ? `this attempt works so far, ${observed(awaits)}` : null
 }
 
-function describeNode(node: NodeRow, awaits: AwaitedEvidence): string {
+/** What the node's analysis waits for; empty if it does not say. */
+export function describeAwaited(node: NodeRow): string {
+  const awaits = node.pace?.awaits
+  if (!awaits) return ''
   if (awaits.kind === 'time') return describeTimeWithFaults(node, awaits) ?? describe(awaits)
   const rises = awaits.kind === 'metrics' ? awaitedRises(node) : null
   if (rises === null) return describe(awaits)

@@ -38,10 +38,10 @@ import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { PublisherContext } from '../context.ts'
 import { readKnownNodes } from '../members/known-nodes.ts'
 import { ampleTraffic, noTraffic } from '../../core/rollout/plan/duration.ts'
-import { findAwaited, findStepFacts, RequestCounts } from './awaited-evidence.ts'
+import { findAwaited, findStepFacts } from './awaited-evidence.ts'
 import { rolloutPace } from '../estimate/fleet-pace.ts'
 import { NodePoller } from './node-poller.ts'
-import { combineChecks, combineRates } from './node-rows.ts'
+import { combineChecks, combineRates, countServing } from './node-rows.ts'
 import {
   adoption,
   asLastReported,
@@ -51,7 +51,6 @@ import {
   countNotServing,
   rolloutState,
   sampleScale,
-  delayOf,
   isBlamed,
   troubleWith,
   type ObservedRollout,
@@ -72,6 +71,7 @@ import { intermittentProgress } from '../../core/rollout/outcome/intermittent-pr
 import { networkRules, type NetworkRules } from '../../core/evidence/modes.ts'
 import { summarizeFollowers } from './followers.ts'
 import { followFleet, isAheadOfFleet, isFirstInstall } from './follow-fleet.ts'
+import { impactOf, rolloutRows } from './rollout-rows.ts'
 import { summarizeRollout } from './rollout-summary.ts'
 import type { Outlook } from '../../core/problems/types.ts'
 
@@ -141,7 +141,6 @@ export class RolloutObserver {
   /** By release and node, the last row with rates. */
   readonly #measured = new Map<string, Map<string, NodeRow>>()
   readonly #unresolved = new Map<string, UnresolvedFindings>()
-  readonly #counts = new RequestCounts()
   #syncedMs = -Infinity
   readonly nodes: NodePoller
   readonly steps: StepTimes
@@ -273,6 +272,7 @@ export class RolloutObserver {
         (other) => other.body.label || toShortZ32(other.id)
       ),
       outcome: this.outcomeOf(release),
+      abortReason: abortReasonOf(trustState, release),
       view,
       isSuspended: Boolean(this.#decisions.get(channel)?.memory.runs[hex]?.suspension),
       shadows: approvals.shadows,
@@ -287,7 +287,7 @@ export class RolloutObserver {
     const problems = listProblems({ channels: [channelFacts] })
     const isSpreading = state === 'completed' && !observed.isFirst && facts.widenTo === 0
     const followers = summarizeFollowers(list, { ...observed, channel }, isSpreading ? facts : null)
-    const known = { ...observed, problems, recounted: this.#counts.observe(observed) }
+    const known = { ...observed, problems }
     const outlook = observedOutlook(known, state, channelFacts)
     const variablesTrial = findTrial(channelFacts.nodes, channelFacts.changes ?? [])
     const progress = {
@@ -434,6 +434,11 @@ export class RolloutObserver {
   }
 }
 
+function abortReasonOf(trustState: TrustState, { id }: KnownRelease): string | undefined {
+  const [abort] = refusals(trustState, id).aborted
+  return abort && trustState.controls.find((control) => equal(control.id, abort))?.body.reason
+}
+
 /** The keys of the canaries that have yet to report a result. */
 function pendingNodes(pool: PoolView, hex: string): ReadonlySet<string> {
   const pending = pool
@@ -460,13 +465,15 @@ function describeProgress(
   // Older nodes show their traffic only by their results.
   const seenTraffic = isUnmeasured ? noTraffic : view.good > 0 ? ampleTraffic : null
   const { pending = new Set<string>() } = observed
-  const awaited = findAwaited(observed.nodes, release, pending, observed.recounted)
+  const awaited = findAwaited(observed.nodes, release, pending)
   const pace = rolloutPace(observed.nodes, rollout.policy)
   const isOpen = observed.outcome === null && awaited.text !== null
-  const { troubled, isRolledBack } = troubleWith(observed)
-  const delay = delayOf(observed, state, outlook)
-  const clauses = summarizeRollout(observed, state, outlook)
-  const isRetried = isRolledBack && (view.small || view.good === 0)
+  const trouble = troubleWith(observed)
+  const words = summarizeRollout(observed, state, outlook)
+  const { delay } = words
+  const impact = impactOf(observed)
+  const isRetried =
+    trouble.some(({ kind }) => kind === 'regression') && (view.small || view.good === 0)
   // Nobody can say when a rollout goes on that waits for one of these.
   const isWaiting =
     delay === 'outage' || delay === 'planned' || isRetried || awaitedMembers(observed) !== null
@@ -478,8 +485,10 @@ function describeProgress(
     release,
     label,
     state,
-    summary: `${clauses.map(({ text }) => text).join('; ')}.`,
-    clauses,
+    serving: countServing(observed.nodes, observed.scale),
+    ...words,
+    rows: rolloutRows(observed),
+    ...(impact && { impact }),
     ...(outlook && { outlook }),
     processes: combineChecks(observed.nodes, release),
     ...countNotServing(observed),
@@ -500,9 +509,8 @@ function describeProgress(
     nodes,
     running,
     failures: Math.max(view.failures, failedNodes(observed).length),
-    troubled,
+    troubled: new Set(trouble.map(({ node }) => node?.key)).size,
     isBlamed: isBlamed(observed),
-    ...(delay !== null && { delay }),
     ...(awaitsHooks && { awaitsHooks }),
     rates
   }

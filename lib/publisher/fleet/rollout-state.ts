@@ -3,7 +3,8 @@ import { pluralize } from '../../core/base/format-text.ts'
 import { blamesTarget } from '../../core/problems/facts.ts'
 import { graceMs } from '../../core/problems/facts.ts'
 import { lacksCondition, presentOutage } from '../../core/problems/outlook-facts.ts'
-import type { Outlook, Problem } from '../../core/problems/types.ts'
+import type { Problem } from '../../core/problems/types.ts'
+import { isFailedTest } from '../../core/records/status-reason.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import type { Phase } from '../../core/rollout/state/memory.ts'
@@ -37,6 +38,8 @@ export interface ObservedRollout {
   readonly rivals?: readonly string[]
   /** The result according to statements and evidence. */
   readonly outcome: 'aborted' | 'halted' | 'completed' | 'rejected' | null
+  /** The reason that the signers gave for an abort. */
+  readonly abortReason?: string | undefined
   readonly view: RolloutView
   /** Whether a pause, a brake or a missing approval keeps nodes from starting it. */
   readonly isSuspended?: boolean
@@ -47,8 +50,6 @@ export interface ObservedRollout {
     | undefined
   /** The keys of the canaries that have yet to report a result. */
   readonly pending?: ReadonlySet<string>
-  /** The keys of those that count their requests anew. */
-  readonly recounted?: ReadonlySet<string>
   /** The channel's nodes. */
   readonly nodes: readonly NodeRow[]
   /** How many nodes each one stands for; above 1 in a sample. */
@@ -57,17 +58,13 @@ export interface ObservedRollout {
   readonly problems?: readonly Problem[]
 }
 
-/** The number of nodes on which the release is in trouble, and whether any has left it. */
-export function troubleWith({ problems = [], release }: ObservedRollout) {
-  const own = problems.filter(
+/** The problems that speak against the release itself, and not against its surroundings. */
+export function troubleWith({ problems = [], release }: ObservedRollout): readonly Problem[] {
+  return problems.filter(
     (problem) =>
       problem.release === release &&
       !['behind', 'resources', 'egress', 'outage', 'doubt'].includes(problem.kind)
   )
-  return {
-    troubled: new Set(own.map(({ node }) => node?.key)).size,
-    isRolledBack: own.some(({ kind }) => kind === 'regression')
-  }
 }
 
 /** A failure that may be an outage, or a fault of the machine, is not the release's. */
@@ -79,38 +76,15 @@ export function isBlamed(rollout: ObservedRollout): boolean {
   return presentOutage({ problems, release }) === undefined && failedNodes(rollout).some(isCertain)
 }
 
-/** Why an open rollout is behind, if that says more than its state. */
-export function delayOf(
-  rollout: ObservedRollout,
-  state: RolloutState,
-  outlook: Outlook | null
-): NonNullable<RolloutSummary['delay']> | null {
-  if (!isAdvancing(rollout, state)) return null
-  if (isPlanned(rollout, state)) return 'planned'
-  if (outlook?.cause === 'outage') return 'outage'
-  const { problems = [], release } = rollout
-  const own = problems.filter((one) => one.release === release)
-  const hasLeft = state === 'failing' || troubleWith(rollout).isRolledBack
-  const doesHarm = own.some(
-    ({ severity, kind, explainedBy }) =>
-      severity === 'critical' && (explainedBy ?? kind) !== 'outage'
-  )
-  // A failure that only the evidence shows may be final.
-  const isOpen = own.length > 0 || isTriedAgain(rollout)
-  const isBlaming = failedNodes(rollout).some(blamesTarget)
-  return hasLeft && isOpen && !doesHarm && !isBlaming ? 'retrying' : null
-}
-
-function isAdvancing({ isSuspended = false }: ObservedRollout, state: RolloutState): boolean {
+export function isAdvancing(
+  { isSuspended = false }: ObservedRollout,
+  state: RolloutState
+): boolean {
   return ['filling', 'baking', 'hold', 'failing'].includes(state) && !isSuspended
 }
 
 export function isPlanned(rollout: ObservedRollout, state: RolloutState): boolean {
   return isAdvancing(rollout, state) && state !== 'failing' && awaitsPlannedSwitch(rollout)
-}
-
-function isTriedAgain({ nodes, release }: ObservedRollout): boolean {
-  return nodes.some((node) => node.release === release && node.state === 'trial')
 }
 
 /** The number of nodes, and of those that last reported running the release. */
@@ -125,8 +99,13 @@ export type NotServing = Pick<RolloutSummary, 'offline' | 'down'>
 export function countNotServing({ nodes, release, scale }: ObservedRollout): NotServing {
   const count = (test: (node: NodeRow) => boolean): number =>
     Math.round(nodes.filter((node) => node.release === release && test(node)).length * scale)
-  const [offline, down] = [count(({ state }) => state === 'offline'), count(lacksApp)]
+  const [offline, down] = [count(({ state }) => state === 'offline'), count(isAppDown)]
   return { ...(offline > 0 && { offline }), ...(down > 0 && { down }) }
+}
+
+/** Only an app that is starting gets time. */
+export function isAppDown(node: NodeRow): boolean {
+  return lacksApp(node) || (node.faults?.app?.health ?? 'starting') !== 'starting'
 }
 
 /** An app may be away for a moment, as in a handover. */
@@ -170,6 +149,7 @@ export function failedNodes({ nodes, release }: ObservedRollout): readonly NodeR
 
 export function rolloutState(rollout: ObservedRollout): RolloutState {
   const state = reportedState(rollout)
+  if (state === 'completed' && hasFailedSince(rollout)) return 'failed'
   if (isBlocked(rollout) && state !== 'completed' && state !== 'unknown') return 'stalled'
   if (state === 'stalled' && awaitsPlannedSwitch(rollout)) return 'hold'
   if (state !== 'filling' && state !== 'baking') return state
@@ -179,6 +159,21 @@ export function rolloutState(rollout: ObservedRollout): RolloutState {
     failed.length === 0 ? view.failures > 0 : failed.some((node) => !isUnable(node, release))
   if (hasFailed && view.good === 0) return 'failing'
   return isSuspended || (state === 'filling' && heldNodes(rollout).length > 0) ? 'hold' : state
+}
+
+/** Not every plan halts after its completion, and a first release is complete before it is tested. */
+function hasFailedSince({ nodes, release, isFirst }: ObservedRollout): boolean {
+  if (isFirst)
+    return nodes.some(
+      ({ state, reason }) => state !== 'offline' && isFailedTest(reason?.findingKind)
+    )
+  const mayRunIt = (node: NodeRow): boolean =>
+    node.release === release ||
+    node.state === 'unknown' ||
+    (node.state === 'offline' && node.release === null)
+  return (
+    !nodes.some(mayRunIt) && nodes.some((node) => node.target === release && blamesTarget(node))
+  )
 }
 
 /** Completes "waits for", if too many members are unavailable for another one to take the release. */

@@ -1,97 +1,119 @@
-/** Words where a rollout stands. What it waits for, or why it needs a person, is told by its outlook. */
+/** Puts a rollout into words: its headline, and what has not been checked. Its outlook says what it waits for. */
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import { isTestedByPeers } from '../../core/problems/check-problem.ts'
-import { graceMs } from '../../core/problems/facts.ts'
-import type { Outlook } from '../../core/problems/types.ts'
+import { blamesTarget } from '../../core/problems/facts.ts'
+import type { Outlook, Problem } from '../../core/problems/types.ts'
+import { isFailedTest } from '../../core/records/status-reason.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
+import { headlineOf } from './headline.ts'
+import { isServing } from './node-rows.ts'
 import {
   adoption,
   countNotServing,
-  delayOf,
   describeShare,
+  failedNodes,
+  isAdvancing,
+  troubleWith,
   type ObservedRollout,
   type RolloutState
 } from './rollout-state.ts'
-import type { Clause } from './types.ts'
+import type { Clause, Headline, NodeRow, RolloutSummary } from './types.ts'
 import { undecidedMembers } from './undecided-members.ts'
 
-/** The clauses quote nodes, so escape them for a terminal. */
+/** The texts quote nodes, so escape them for a terminal. */
 export function summarizeRollout(
   rollout: ObservedRollout,
   state: RolloutState,
   outlook: Outlook | null
-): readonly Clause[] {
+): Pick<RolloutSummary, 'headline' | 'clauses' | 'summary' | 'delay'> {
+  const { name, isDelay } = shownState(rollout, state, outlook)
+  const headline = describeState(rollout, name)
   const hasNotes = state === 'completed' || outlook?.needsPerson === false
   const notes = hasNotes ? describeCaveats(rollout, state) : []
-  return [
-    { kind: 'verdict', text: describeState(rollout, delayOf(rollout, state, outlook) ?? state) },
+  const clauses: readonly Clause[] = [
+    { kind: 'verdict', text: headline.text },
     ...notes.map((text): Clause => ({ kind: 'note', text })),
-    ...(outlook === null ? [] : [outlookClause(rollout, outlook)])
+    ...(outlook === null ? [] : [outlookClause(outlook)])
   ]
+  const summary = `${clauses.map(({ text }) => text).join('; ')}.`
+  return { headline, clauses, summary, ...(isDelay && { delay: name }) }
 }
 
-/** A program may show nothing but the summary, so a need comes with the release's worst problem. */
-function outlookClause({ problems = [], release }: ObservedRollout, outlook: Outlook): Clause {
-  if (!outlook.needsPerson) return { kind: 'awaited', text: outlook.text }
-  const worst = problems.find((one) => one.release === release)
-  const cause = worst ? ` (${worst.node ? `${worst.node.name}: ` : ''}${worst.text})` : ''
-  const commands = outlook.remedies.map(({ purpose, command }) => `${purpose}, run: ${command}`)
-  return { kind: 'advice', text: [outlook.text + cause, ...commands.slice(0, 1)].join('; ') }
+function outlookClause({ needsPerson, text, remedies: [first] }: Outlook): Clause {
+  const command = first ? `; ${first.purpose}, run: ${first.command}` : ''
+  return { kind: needsPerson ? 'advice' : 'awaited', text: text + command }
 }
 
-const activities = {
-  waiting: 'has not started',
-  shadow: 'is being tested in shadow runs',
-  filling: 'is rolling out',
-  baking: 'is under observation',
-  installing: 'is being installed',
-  hold: 'is blocked',
-  failing: 'is failing',
-  retrying: 'has no verdict yet',
-  outage: 'has no verdict yet',
-  planned: 'is ready for its planned switch',
-  'pending-halt': 'is about to be halted',
-  stalled: 'has stalled',
-  completed: 'is complete',
-  ended: 'was replaced',
-  'no rollout': 'is not being rolled out'
-} as const
-
-const endings = {
-  aborted: 'was aborted by its signers',
-  halted: 'was halted',
-  rejected: 'was rejected',
-  failed: 'has failed'
-} as const
-
-function describeState(
-  rollout: ObservedRollout,
-  state: keyof typeof activities | keyof typeof endings | 'unknown'
-): string {
-  const { label, nodes, release, scale, peers } = rollout
-  if (state === 'unknown')
-    return `The state of ${label} is unknown: ${peers === 0 ? noPeerText(rollout.isRefused) : 'no node answered'}`
-  const { running, nodes: total } = adoption(rollout)
-  const installed = nodes.filter((node) => node.release === release)
-  const isDown = installed.length > 0 && installed.every(isUnhealthy)
-  const notServing = { ...countNotServing(rollout), ...(isDown && { down: 0 }) }
-  const share = `${scale > 1 ? 'about ' : ''}${describeShare(running, total, notServing)}`
-  if (state === 'aborted' || state === 'halted' || state === 'rejected' || state === 'failed') {
-    const remaining = `; it ${isDown ? 'is still installed' : 'still runs'} on ${share}`
-    return `${label} ${endings[state]}${running === 0 ? '' : remaining}`
-  }
-  if (state === 'completed' && running === 0 && total > 0)
-    return `${label} has completed, but no node runs it now`
-  if (state !== 'completed' && nodes.length === 0)
-    return `${label} is published, but no node has reported yet`
-  return `${label} ${activities[state]} and ${isDown ? 'is installed, but not healthy,' : 'runs'} on ${share}`
-}
-
-function isUnhealthy({ state, faults: { app } = {} }: ObservedRollout['nodes'][number]): boolean {
-  return (
-    state === 'down' || (app !== undefined && (app.health !== 'starting' || app.forMs >= graceMs))
+/** While a rollout is open, its outlook or a harm to users can say more than its state. */
+function shownState(rollout: ObservedRollout, state: RolloutState, outlook: Outlook | null) {
+  const cause = outlook?.cause
+  if (!isAdvancing(rollout, state)) return { name: state, isDelay: false } as const
+  if (cause === 'planned' || cause === 'outage') return { name: cause, isDelay: true } as const
+  const trouble = troubleWith(rollout)
+  const doesHarm = trouble.some(
+    (one) => one.severity === 'critical' && one.explainedBy !== 'outage'
   )
+  if (doesHarm) return { name: state === 'hold' ? state : 'failing', isDelay: false } as const
+  const isUndecided = cause === 'verdict' || (state === 'failing' && trouble.length > 0)
+  return isUndecided && !failedNodes(rollout).some(blamesTarget)
+    ? ({ name: 'retrying', isDelay: true } as const)
+    : ({ name: state, isDelay: false } as const)
+}
+
+const endings = new Set(['aborted', 'halted', 'rejected', 'failed'])
+
+function describeState(rollout: ObservedRollout, state: string): Headline {
+  const { label, nodes, scale, peers } = rollout
+  const plain = headlineOf(label, state)
+  if (state === 'unknown') {
+    const reason = peers === 0 ? noPeerText(rollout.isRefused) : 'no node answered'
+    return { ...plain, reason, text: `The state of ${label} is unknown: ${reason}` }
+  }
+  const { running, nodes: total } = adoption(rollout)
+  const reason = reasonOf(rollout, plain)
+  const cause = reason === null ? '' : `: ${reason}`
+  const share = `${scale > 1 ? 'about ' : ''}${describeShare(running, total, countNotServing(rollout))}`
+  // A fleet that does not serve must not look healthy, however its last rollout ended.
+  const tone = plain.tone === 'good' && !nodes.some(isServing) ? 'muted' : plain.tone
+  const saying = (text: string): Headline => ({ ...plain, tone, reason, text })
+  if (endings.has(state))
+    return saying(`${plain.text}${cause}${running === 0 ? '' : `; it still runs on ${share}`}`)
+  if (state === 'completed' && running === 0 && total > 0)
+    return saying(`${label} has completed, but no node runs it now`)
+  if (state !== 'completed' && nodes.length === 0)
+    return saying(`${label} is published, but no node has reported yet`)
+  return saying(`${plain.text}${running === 0 ? '' : ` and runs on ${share}`}${cause}`)
+}
+
+/** The worst symptom, and the nodes that have it. The problems and the rows have the details. */
+function reasonOf(rollout: ObservedRollout, { state, tone }: Headline): string | null {
+  if (state === 'aborted') return rollout.abortReason || null
+  if ((tone !== 'warn' && tone !== 'bad') || state === 'outage') return null
+  const nodes = new Map(rollout.nodes.map((node) => [node.key, node]))
+  const found = (rollout.problems ?? []).flatMap((problem) => {
+    const node = problem.release === rollout.release && nodes.get(problem.node?.key ?? '')
+    const symptom = node && problem.explainedBy !== 'outage' && symptomOf(problem, node)
+    return symptom ? { symptom, name: node.name } : []
+  })
+  const [first] = found
+  if (first === undefined) return null
+  const names = found.filter(({ symptom }) => symptom === first.symptom).map(({ name }) => name)
+  return `${first.symptom} on ${listFirst([...new Set(names)], 3)}`
+}
+
+function symptomOf({ kind, figure }: Problem, { reason, faults }: NodeRow): string | null {
+  if (kind === 'no-app') return 'no working app'
+  if (kind === 'process') return 'a fault of a worker or job'
+  if (!['errors', 'regression', 'failed', 'reading', 'resources'].includes(kind)) return null
+  if (figure?.unit === 'ratio') return 'errors'
+  if (reason?.kind === 'host-fault') return 'a fault of the machine'
+  const finding = faults?.regression?.findingKind ?? reason?.findingKind
+  if (isFailedTest(finding)) return 'a test that does not pass'
+  if (finding !== undefined || faults?.finding !== undefined) return 'worse measurements'
+  if (faults?.unexplained !== undefined) return 'a crash or an unhealthy app'
+  if (kind !== 'failed') return null
+  return reason?.exitCode || reason?.signal ? 'crashes' : 'a failed upgrade'
 }
 
 /** What has not been checked on the nodes that run the release. */

@@ -51,14 +51,25 @@ export function stageProgress(
   const leftMs = timeLeftMs(known, steps)
   const idle = { ...known, traffic: noTraffic }
   const idleLeftMs = traffic ? leftMs : timeLeftMs(idle, estimateSteps(input.rollout.policy, idle))
-  return { stages: stagesOf(known, steps), leftMs, idleLeftMs }
+  return { stages: stagesOf(known, steps, leftMs), leftMs, idleLeftMs }
 }
 
+/** An unfinished stage never looks empty or full. */
+const shownShare = { min: 0.05, max: 0.95 }
+
 /** A small plan has no signed stages, so its steps are shown instead. */
-function stagesOf(input: KnownInput, steps: readonly Step[]): readonly Stage[] {
+function stagesOf(
+  input: KnownInput,
+  steps: readonly Step[],
+  leftMs: number | null
+): readonly Stage[] {
   const { rollout, state } = input
   const current = currentStep(input, steps)
+  const spentMs = totalMs(steps.slice(current)) - (leftMs ?? Infinity)
+  const done = input.step?.requestShare ?? spentMs / Math.max(1, steps[current]?.durationMs ?? 0)
+  const share = Math.min(shownShare.max, Math.max(shownShare.min, done))
   return steps.map(({ durationMs }, index) => ({
+    ...(index === current && state !== 'completed' && { share }),
     reach: planRules(rollout.policy).hasStages
       ? formatShare(rollout.stagePlan.list[index]?.reachPpm ?? 0)
       : pluralize(reachedNodes(steps, index), 'node'),

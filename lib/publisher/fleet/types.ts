@@ -108,6 +108,85 @@ export type Stage = {
   readonly reach: string
   readonly durationMs: number
   readonly state: 'done' | 'current' | 'pending'
+  /** How much of the current stage is done, between 0 and 1. */
+  readonly share?: number
+}
+
+/** The colour that a view gives to a state. */
+export type Tone = 'good' | 'busy' | 'warn' | 'bad' | 'muted'
+
+export type HeadlineState =
+  | 'not started'
+  | 'testing'
+  | 'installing'
+  | 'rolling out'
+  | 'observing'
+  | 'planned switch'
+  | 'retrying'
+  | 'outage'
+  | 'blocked'
+  | 'stalled'
+  | 'failing'
+  | 'halting'
+  | 'halted'
+  | 'failed'
+  | 'rejected'
+  | 'aborted'
+  | 'completed'
+  | 'replaced'
+  | 'unknown'
+
+/** Where a rollout stands, for people. The texts quote nodes, so escape them for a terminal. */
+export type Headline = {
+  readonly state: HeadlineState
+  readonly tone: Tone
+  /** What has been found against the release and where, or why it was aborted. */
+  readonly reason: string | null
+  /** A sentence with the label, the state and the reason, without a full stop. */
+  readonly text: string
+}
+
+export type RowState =
+  | 'running'
+  | 'downloading'
+  | 'testing'
+  | 'upgrading'
+  | 'measuring'
+  | 'failing'
+  | 'rolling back'
+  | 'rolled back'
+  | 'not upgraded'
+  | 'held'
+  | 'down'
+  | 'no app'
+  | 'shut down'
+  | 'offline'
+  | 'unknown'
+
+/** A node's part in a rollout. The texts quote the node, so escape them for a terminal. */
+export type RolloutRow = {
+  readonly key: string
+  /** With the start of the key if another node has the same name. */
+  readonly name: string
+  readonly version: string | null
+  readonly state: RowState
+  readonly tone: Tone
+  /** Whether it is a canary or an exception, which a view of a large fleet still shows. */
+  readonly isNotable: boolean
+  /** Such as `errors` with `0.1 → 33.0 %`: before the release and with it, or else only now. */
+  readonly figures: readonly { readonly name: string; readonly text: string }[]
+  /** What it waits for, or when it was last seen. */
+  readonly note: string
+}
+
+/** What the nodes have counted while they ran a release. */
+export type Impact = {
+  /** The nodes that have run it, and those of them that have left it. */
+  readonly nodes: number
+  readonly wentBack: number
+  readonly requests: number
+  readonly failed: number
+  readonly text: string
 }
 
 /** In a sample, the counts are estimates. The texts quote nodes, so escape them for a terminal. */
@@ -132,11 +211,19 @@ export type Clause = {
   readonly text: string
 }
 
+/** The one description of a rollout. The commands, the dashboard and the webhook only render it. */
 export type RolloutSummary = {
   readonly channel: string
   readonly release: string
   readonly label: string
   readonly state: string
+  /** The channel's nodes that serve now, on any release. */
+  readonly serving: Serving
+  readonly headline: Headline
+  /** The channel's members, or all its nodes if it has none. Exceptions and canaries come first. */
+  readonly rows: readonly RolloutRow[]
+  /** Absent until a node has run the release. */
+  readonly impact?: Impact
   /** Whether it goes on by itself. Absent once it has completed or was aborted, and without a peer. */
   readonly outlook?: Outlook
   /** `clauses` as one sentence. */

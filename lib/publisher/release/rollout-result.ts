@@ -4,7 +4,6 @@ import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { planRules } from '../../core/evidence/modes.ts'
-import { blamesTarget } from '../../core/problems/facts.ts'
 import { unresolvedMs } from '../../core/problems/unresolved-findings.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { isFailedTest } from '../../core/records/status-reason.ts'
@@ -88,19 +87,23 @@ export function rolloutVerdict(
   if (broken !== null) return broken
   if (result === null || (result === 'completed' && isUndecided(release, status)))
     return unresolvedVerdict(release, status, 'whileWaiting')
-  const isLate = result === 'failed' && status.state === 'completed'
-  const lateFailure = isFirstInstall(status)
-    ? 'is installed, but fails verify.run'
-    : 'failed after its rollout had completed, and no node runs it now'
-  const failure = isLate ? lateFailure : 'failed to install'
-  const brief = `release ${releaseName(release)} ${result === 'failed' ? failure : `was ${result}`}`
+  const brief = `release ${releaseName(release)} ${result === 'failed' ? describeFailure(status, outcome) : `was ${result}`}`
   const isShown = equal(status.release.id, release.id)
-  const summary = isShown && result !== 'announced' && !isLate ? status.summary : brief
+  const summary = isShown && result !== 'announced' ? status.summary : brief
   const isSuccess = result === 'completed' || result === 'announced'
   const lacking = isSuccess ? findLacking(release, status) : []
   if (result !== 'stalled')
     return { result, code: resultCodes[result], message: brief, summary, lacking }
   return { result, code: stallCode(status), message: escapeText(summary), summary, lacking }
+}
+
+function describeFailure(status: Status, outcome: ObservedRollout['outcome']): string {
+  if (!isFirstInstall(status) && outcome === 'completed')
+    return 'failed after its rollout had completed, and no node runs it now'
+  const failsTest = status.nodeRows.some(({ reason }) => isFailedTest(reason?.findingKind))
+  return failsTest && isFirstInstall(status)
+    ? 'is installed, but fails verify.run'
+    : 'failed to install'
 }
 
 /** A rollback that a node's finding blocks goes no further by itself. */
@@ -126,7 +129,7 @@ function brokenRollback({ id, body }: KnownRelease, status: Status): RolloutVerd
   return { result: 'stalled', code: 'STALLED', message, summary, lacking: [] }
 }
 
-/** A first install has no old version to compare it with, and is judged by `firstInstallResult`. */
+/** A first install has no old version to compare it with, and is judged by `isUnproven`. */
 function isUndecided({ id, body }: KnownRelease, status: Status): boolean {
   const members = undecidedMembers(status.nodeRows, toZ32(id), isCheckedRollback(body.policy))
   return !isFirstInstall(status) && members.length > 0
@@ -218,8 +221,7 @@ function rolloutResult(
     if (order === 0) return outcome
     return outcome ?? (state === 'unknown' ? null : 'replaced')
   }
-  if (state === 'completed' && isFirstInstall(status)) return firstInstallResult(status)
-  if (state === 'completed' && hasFailedEverywhere(release, status)) return 'failed'
+  if (state === 'completed' && isFirstInstall(status) && isUnproven(status)) return null
   if (state === 'completed' || state === 'halted' || state === 'failed' || state === 'rejected')
     return state
   if (state === 'ended') return 'replaced'
@@ -234,27 +236,16 @@ function rolloutResult(
   return hasOnlyEmptyNodes && nodes.some((node) => node.state === 'failed') ? 'failed' : null
 }
 
-/** Not every plan halts after its completion. */
-function hasFailedEverywhere({ id }: KnownRelease, { nodeRows }: Status): boolean {
-  const nodes = countedNodes(nodeRows)
-  const mayRunIt = ({ state, release }: NodeRow): boolean =>
-    release === toZ32(id) || state === 'unknown' || (state === 'offline' && release === null)
-  return (
-    !nodes.some(mayRunIt) && nodes.some((node) => node.target === toZ32(id) && blamesTarget(node))
-  )
-}
-
-/** A first release is installed without a rollout, so only the nodes' status shows whether it works. */
-function firstInstallResult({ nodeRows, stateAgeMs }: Status): RolloutResult | null {
+/** A first release has no rollout, so it succeeds once it has worked on a node for a while. */
+function isUnproven({ nodeRows, stateAgeMs }: Status): boolean {
   const online = countedNodes(nodeRows).filter(({ state }) => state !== 'offline')
-  if (online.some(({ reason }) => isFailedTest(reason?.findingKind))) return 'failed'
-  const isUnproven = ({ state, faults }: NodeRow): boolean =>
+  const isWatched = ({ state, faults }: NodeRow): boolean =>
     state === 'trial' &&
     (stateAgeMs < firstInstallProvenMs ||
       faults?.app !== undefined ||
       faults?.processes?.some((fault) => fault.state === 'unstable') === true)
-  if (online.length > 0 && online.every(isUnproven)) return null
-  return online.some(({ reason }) => reason?.code === analysisCodes.verifying) ? null : 'completed'
+  if (online.length > 0 && online.every(isWatched)) return true
+  return online.some(({ reason }) => reason?.code === analysisCodes.verifying)
 }
 
 function stallCode(status: Status | undefined): Code {

@@ -105,7 +105,7 @@ export async function measure(
 async function untilSettled(lab: Lab, servers: number): Promise<void> {
   await lab.until('the end of the rollout', async () => {
     const { output } = await lab.publish(`status ${lab.network}`)
-    return /^rollout .* completed/m.test(output) && output.includes(`${servers} running`)
+    return /^rollout .* complete/m.test(output) && output.includes(`${servers} running`)
   })
 }
 

@@ -149,9 +149,9 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
   const halted = await runner.run(...release, ...loopback, '--timeout', '2m')
   t.is(halted.exit, 17)
   // The first attempt has its own lines, before the halt.
-  const [, atHalt = ''] = halted.stdout.split('3 needs a person: ')
-  t.ok(/failed.*exit status 7/.test(halted.stdout) && atHalt.includes('was halted'), halted.stdout)
-  t.ok((atHalt.match(/exit status 7/g) ?? []).length <= 1, atHalt)
+  const summary = halted.stdout.slice(halted.stdout.lastIndexOf('\nnodes '))
+  t.ok(/failed.*exit status 7.*3 was halted.*3 needs a person: /s.test(summary), halted.stdout)
+  t.is(summary.match(/exit status 7/g)?.length, 1, summary)
   t.absent(halted.stdout.includes('no problems are reported'), halted.stdout)
   t.is(await served(), '2')
 
@@ -165,5 +165,5 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
   signers.writeBuild('build', '4', { requires: { daemon: '99' } })
   const stalled = await runner.run(...release, ...network, '--timeout', '2m')
   t.is(stalled.exit, 17)
-  t.ok(/4 has stalled .* it cannot run on /.test(stalled.stderr), stalled.stderr)
+  t.ok(/4 has stalled.* it cannot run on /.test(stalled.stderr), stalled.stderr)
 })

@@ -10,11 +10,11 @@ const mutant = (description: string, ...edits: Mutant['edits']): Mutant => ({
 })
 
 export const outlookMutants: Readonly<Record<string, Mutant>> = {
-  'outlook-after-warning': mutant(
-    'a warning comes before the outlook',
-    ['cli/shared/outlook-rows.js', "severity === 'critical'", 'true'],
-    ['cli/shared/outlook-rows.js', '...problemRows(warnings,', '...problemRows([],']
-  ),
+  'outlook-after-warning': mutant('a warning comes before the outlook', [
+    'cli/shared/problem-rows.js',
+    'firstWarning < 0 ? rows.length : firstWarning',
+    'rows.length'
+  ]),
   'pause-goes-on': mutant('a paused rollout is said to go on by itself', [
     `${problems}/outlook-needs.js`,
     "waitOfKind(view.waits, 'pause')",

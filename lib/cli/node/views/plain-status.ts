@@ -5,7 +5,7 @@ import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { ReleaseView, RolloutStatus } from '../../../daemon/node/views/views.ts'
 import { isStartingLate } from '../../../daemon/status/app-state.ts'
 import { awaitsPlannedSwitch } from '../../../daemon/status/planned-switch.ts'
-import { stateName } from '../../shared/success-text.ts'
+import { headlineOf } from '../../../publisher/fleet/headline.ts'
 import { noPreviousText } from './alarms.ts'
 import { holdText, statusRows } from './status.ts'
 
@@ -94,18 +94,19 @@ function stateText(view: NodeStatus): string {
   return [...step, ...(hold === null ? [] : [holdText(hold)])].join(', ')
 }
 
+/** The node's own evidence, with the publisher's names for the states. */
 function rolloutText(rollout: RolloutStatus, view: NodeStatus): string {
-  if (awaitsPlannedSwitch(view)) return `${escapeText(rollout.label)} ${stateName('planned')}`
-  const isPaused = view.worst === 'PAUSED'
   const { label, phase, aborted, treated, good, rejected = 0, retrying = 0 } = rollout
   const failed = rollout.failed - rejected
   const isActive = phase === 'filling' || phase === 'baking'
-  const isFailing = failed > 0 && good === 0
-  const state = isActive && isFailing ? 'failing' : isActive && isPaused ? 'hold' : phase
-  const tried =
-    phase === 'completed' || treated === 0 ? '' : `: tried on ${pluralize(treated, 'node')}`
-  const failures =
-    (failed === 0 ? '' : `, ${failed} failed`) + (rejected === 0 ? '' : `, ${rejected} rejected it`)
-  const retries = retrying === 0 || aborted === true ? '' : `, ${retrying} to try again`
-  return `${escapeText(label)} ${aborted ? 'aborted' : stateName(state)}${tried}${failures}${retries}`
+  const open = failed > 0 && good === 0 ? 'failing' : view.worst === 'PAUSED' ? 'hold' : phase
+  const state = awaitsPlannedSwitch(view) ? 'planned' : isActive ? open : phase
+  const counts = [
+    phase !== 'completed' && treated > 0 && `tried on ${pluralize(treated, 'node')}`,
+    failed > 0 && `${failed} failed`,
+    rejected > 0 && `${rejected} rejected it`,
+    retrying > 0 && aborted !== true && `${retrying} to try again`
+  ].filter(Boolean)
+  const name = headlineOf(label, aborted ? 'aborted' : state).state
+  return `${escapeText(label)} ${name}${counts.length === 0 ? '' : `: ${counts.join(', ')}`}`
 }

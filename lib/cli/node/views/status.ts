@@ -20,8 +20,7 @@ import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/status/self-update-view.ts'
 import { probeFault, unreachableText } from '../../../core/records/node-faults.ts'
 import { awaitsPlannedSwitch } from '../../../daemon/status/planned-switch.ts'
-import { leadingRows } from '../../shared/outlook-rows.ts'
-import { stateName, successText } from '../../shared/success-text.ts'
+import { leadingRows } from '../../shared/problem-rows.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'
 import { formatDownloadProgress } from './download-progress.ts'
 import { describeAlarm } from './alarms.ts'
@@ -40,7 +39,7 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
 export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   const network = view.name === null ? 'not known yet' : escapeText(view.name)
   const rows: Row[] = [
-    ...leadingRows(view.problems ?? [], [view], { hasNames: false }),
+    ...problemRowsOf(view),
     ['network', `${network}  ${shortId(view.network)}`],
     ['running', formatRelease(view.running)],
     ['state', view.hold === null ? view.state : `${view.state}, ${holdText(view.hold)}`]
@@ -108,6 +107,12 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   return [...rows, ...failureRows(failures, [view.running, view.next, view.previous, view.rollout])]
 }
 
+function problemRowsOf({ problems = [], channel, rollout, outlook }: NodeStatus): Row[] {
+  return leadingRows(problems, [{ channel, release: rollout?.release, outlook }], {
+    hasNames: false
+  })
+}
+
 function peersText({ peers, whyNoPeers }: NodeStatus): string {
   if (peers > 0) return String(peers)
   const cause = whyNoPeers ? `: ${escapeText(whyNoPeers.text)}` : ''
@@ -158,9 +163,11 @@ function rolloutRows(view: NodeStatus): Row[] {
   if (rollout === null) return []
   const { label, aborted, treated, failed, controls } = rollout
   const { phase, reasons } = awaitsPlannedSwitch(view)
-    ? { phase: stateName('planned'), reasons: [] }
+    ? { phase: 'planned switch', reasons: [] }
     : rollout
-  const counts = `${treated} canary, ${successText(rollout)}, ${failed} failed, ${controls} baseline`
+  const { good, unmeasured = 0 } = rollout
+  const passed = `${good - unmeasured} good${unmeasured === 0 ? '' : `, ${unmeasured} unmeasured`}`
+  const counts = `${treated} canary, ${passed}, ${failed} failed, ${controls} baseline`
   const age = peers === 0 ? ['these counts date from the last connection to a peer'] : []
   return [
     ['rollout', `${escapeText(label)} ${aborted ? 'aborted' : phase}: ${counts}`],

@@ -12,18 +12,19 @@ import { resolveInHome } from '../../../publisher/home/release-argument.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { wroteMessage, writeRequest } from '../io.ts'
 import { problemsOf, releaseState } from '../../../publisher/fleet/snapshot.ts'
-import type { NodeList } from '../../../publisher/fleet/types.ts'
+import type { NodeList, RolloutSummary } from '../../../publisher/fleet/types.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
-import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine } from '../output/nodes.ts'
-import { OutlookPrinter } from '../output/outlook-printer.ts'
+import { layoutOf, RolloutPrinter } from '../output/rollout-printer.ts'
+import { fleetLines, type FleetView, type Row } from '../output/rollout-screen.ts'
 import type { RolloutObserver, ChannelStatus } from '../../../publisher/fleet/rollout-observer.ts'
 import {
   abortCommand,
   rolloutData,
   haltReason,
-  rolloutLines,
+  approvalRows,
+  rolloutDigest,
   freshnessData,
   freshnessLine,
   type HaltedRollout
@@ -71,6 +72,8 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
       for (const row of rows) {
         if (!isOpenHalt(row) || prompted.has(toHex(row.release.id))) continue
         prompted.add(toHex(row.release.id))
+        // The question replaces the live view, and is about what that has shown.
+        if (hasTerminal(context)) printer.end()
         await offerAbort(context, home, row)
       }
       await sleep(publisher.clock, POLL_MS, signal)
@@ -80,22 +83,20 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
   })
 }
 
-/** Redraws the status on a terminal, and otherwise prints it when it changes. */
+/** Prints the rollouts and the state of the beacons: once with `--once`, and else as they change. */
 class StatusPrinter {
   readonly #context: CommandContext
   readonly #home: PublisherHome
-  readonly #changes = new ChangeFilter()
-  readonly #lead: OutlookPrinter
-  #rows: string | null = null
-  /** The status that a terminal shows in place. */
-  #live: readonly string[] = []
+  readonly #rollouts: RolloutPrinter
+  #view: FleetView | null = null
+  #digest: string | null = null
   #note = ''
   #freshness = ''
 
   constructor(context: CommandContext, home: PublisherHome) {
     this.#context = context
     this.#home = home
-    this.#lead = new OutlookPrinter(context.out, () => home.authority.trustState)
+    this.#rollouts = new RolloutPrinter(context.out)
   }
 
   noteOnce(text: string): void {
@@ -105,37 +106,34 @@ class StatusPrinter {
 
   print(rows: readonly ChannelStatus[], observer: RolloutObserver, list: NodeList) {
     const { nodes: _, ...coverage } = list
-    const { out } = this.#context
-    const beacons = observer.freshness()
-    const trust = this.#home.authority.trustState.trust?.body ?? null
-    const problems = problemsOf(rows, trustFacts(this.#home.authority.trustState, list.atMs))
-    const lines = rows.map((row) => rolloutLines(this.#context, row))
-    const summaries = rows.map(({ summary }) => summary)
-    const text = [list.peers > 0, ...summaries, ...lines.flat()].join('\n')
-    const next = rows
-      .filter(isOpenHalt)
-      .map((row) => out.completeHints(`next: ${abortCommand(row)}`))
-    const lead = { problems, rollouts: rows.map(({ progress }) => progress), fleet: list }
-    const live = [...this.#lead.lines(lead), ...lines.flat(), ...next, coverageLine(coverage)]
-    const isLive = !this.#context.flags.has('once') && out.status(live)
-    if (isLive) this.#live = live
-    else this.#lead.print(lead)
-    if (!isLive && text !== this.#rows) {
-      this.#rows = text
-      let isNew = rows.length === 0
-      for (const [index, row] of rows.entries()) {
-        const own = lines[index] ?? []
-        if (!this.#changes.isNew(row) && !out.options.json) continue
-        isNew = true
-        out.result('rollout', rolloutData(row), own)
-        if (isOpenHalt(row) && !this.#canPrompt()) out.note(`next: ${abortCommand(row)}`)
-      }
-      if (isNew) out.result('coverage', coverage, coverageLine(coverage))
+    const context = this.#context
+    const { out, flags } = context
+    const { trustState } = this.#home.authority
+    const problems = problemsOf(rows, trustFacts(trustState, list.atMs))
+    const view = (this.#view = {
+      ...list,
+      problems,
+      rollouts: rows.map(({ progress }) => progress)
+    })
+    const detailsOf = ({ channel }: RolloutSummary): readonly Row[] =>
+      rows.flatMap((row) => (row.channel === channel ? approvalRows(context, row) : []))
+    if (flags.has('once') && !out.options.json)
+      out.result('rollout', null, [
+        ...fleetLines(view, layoutOf(out), detailsOf),
+        coverageLine(list)
+      ])
+    else this.#rollouts.show(view, detailsOf)
+    const digest = [list.peers > 0, ...rows.map((row) => rolloutDigest(context, row))].join()
+    if (out.options.json && digest !== this.#digest) {
+      for (const row of rows) out.result('rollout', rolloutData(row), null)
+      out.result('coverage', coverage, null)
     }
+    this.#digest = digest
+    const beacons = observer.freshness()
     const summary = `${beacons.freshness.state} ${beacons.claim?.code ?? ''} ${beacons.claim?.by.join() ?? ''}`
     if (summary !== this.#freshness) {
       this.#freshness = summary
-      const line = freshnessLine(beacons, trust, this.#home.publisher.clock.wallMs())
+      const line = freshnessLine(beacons, trustState.trust?.body ?? null, list.atMs)
       out.result('freshness', freshnessData(beacons), line)
     }
     return {
@@ -146,13 +144,9 @@ class StatusPrinter {
     }
   }
 
-  /** Leaves the last status on the terminal. */
+  /** Leaves the last view on the terminal. */
   end(): void {
-    if (this.#live.length > 0) this.#context.out.result('rollout', {}, this.#live)
-  }
-
-  #canPrompt(): boolean {
-    return !this.#context.flags.has('once') && hasTerminal(this.#context)
+    if (this.#view !== null && this.#context.out.isLive) this.#rollouts.end(this.#view)
   }
 }
 

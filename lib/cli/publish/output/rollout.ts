@@ -1,16 +1,14 @@
-/** Formats rollout and beacon status for `watch`. */
+/** The JSON of a rollout, its approvals and brakes in words, and the state of the beacons. */
 import { DAY } from '../../../core/base/units.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
+import { formatDuration } from '../../../core/base/quantities.ts'
 import type { ChannelStatus, BeaconStatus } from '../../../publisher/fleet/rollout-observer.ts'
-import { stateSentence } from '../../../publisher/dashboard/page/wording.ts'
 import { haltEvidence } from '../../../publisher/fleet/rollout-state.ts'
-import { successText } from '../../shared/success-text.ts'
-import { planSummary } from './plan.ts'
+import type { Row } from './rollout-screen.ts'
 import { describeWaits } from '../../../core/rollout/state/wait.ts'
 
 /** A rollout for `--json`. */
@@ -27,6 +25,9 @@ export function rolloutData(row: ChannelStatus) {
     running,
     state: row.state,
     summary: row.summary,
+    serving: row.progress.serving,
+    headline: row.progress.headline,
+    impact: row.progress.impact,
     outlook: row.progress.outlook,
     delay: row.progress.delay,
     leftMs: row.progress.leftMs,
@@ -58,6 +59,13 @@ export function rolloutData(row: ChannelStatus) {
     endorsement: endorsement && { ...endorsement },
     next: row.halted && !row.aborted ? abortCommand(row) : null
   }
+}
+
+/** `--json` prints a rollout again when this changes. It leaves out the times that count down. */
+export function rolloutDigest(context: CommandContext, row: ChannelStatus): string {
+  const { state, summary, nodes, running, view, progress } = row
+  const counts = [nodes, running, view.stage, view.canaries, view.good, view.failures]
+  return JSON.stringify([state, summary, counts, progress.serving.text, approvalRows(context, row)])
 }
 
 function brakesData({ brakes }: ChannelStatus) {
@@ -93,72 +101,33 @@ export function haltReason({ view, approvals }: HaltedRollout): string {
   return `halted: ${haltEvidence(view, approvals.shadows)}`
 }
 
-/** Formats a rollout as one line, plus lines for its verdict, votes, brakes and disputes. */
-export function rolloutLines(context: CommandContext, row: ChannelStatus): readonly string[] {
-  const { out } = context
-  const { channel, release, view, nodes, running, state } = row
-  const title = `${channel}  ${out.id(release.id)}  "${escapeText(release.body.label)}"`
-  const details = [
-    `  ${escapeText(stateSentence(row.progress))}`,
-    ...approvalLines(row.approvals),
-    ...blockerLines(context, row)
-  ]
-  if (state === 'unknown') return [`${title}  unknown`, ...details]
-  const isPlanned = row.progress.delay === 'planned'
-  const parts = [
-    title,
-    pluralize(nodes, 'node'),
-    `${running} running it`,
-    isPlanned ? 'planned' : state
-  ]
-  if (view.phase === 'none') parts.push(planSummary(release.body.policy))
-  else {
-    const width = formatShare(view.widthPpm)
-    parts.push(
-      view.small
-        ? `${successText(view)} of ${view.canaries}`
-        : `stage ${view.stage} of ${view.stages} (${width})`
-    )
-    if (!view.small) parts.push(`${view.canaries} canary ${view.controls} baseline`)
-    const retrying = Math.min(view.failures, row.facts.rollout?.retrying.size ?? 0)
-    const rejections = Math.min(view.failures - retrying, view.rejections ?? 0)
-    parts.push(pluralize(view.failures - retrying - rejections, 'failure'))
-    if (rejections > 0) parts.push(pluralize(rejections, 'rejection'))
-    if (retrying > 0) parts.push(`${retrying} to try again`)
-    if (!view.small) parts.push(`evidence ${view.e.toFixed(1)}`)
-    if (view.reading.tag !== 'none') parts.push(`verdict ${view.reading.tag}`)
-  }
-  if (view.queued.length > 0) parts.push(`waiting ${view.queued.map((id) => out.id(id)).join(' ')}`)
-  if (row.attestNeed > 0) {
-    parts.push(`${organisationsOf(row).length} of ${row.attestNeed} organisations attest`)
-  }
-  return [parts.join('  '), ...details]
-}
-
-/** Shows any shadow results, votes and endorsement. */
-function approvalLines({ shadows, votes, endorsement }: ChannelStatus['approvals']): string[] {
-  const lines: string[] = []
-  if (shadows !== null) {
-    const { ok, failed, unable } = shadows
-    lines.push(`first shadows: ${ok} passed, ${failed} failed, ${unable} could not run`)
-  }
-  if (votes !== null) lines.push(`votes: ${votes.text}`)
-  if (endorsement !== null) lines.push(`endorsement: ${endorsement.text}`)
-  return lines.map((line) => `  ${escapeText(line)}`)
-}
-
-function blockerLines({ out }: CommandContext, row: ChannelStatus): readonly string[] {
+/** The approvals that a rollout has or lacks, and any brakes and disputes. */
+export function approvalRows({ out }: CommandContext, row: ChannelStatus): readonly Row[] {
+  const { shadows, votes, endorsement } = row.approvals
   const brakes = row.brakes.live.map(({ id, label, reason, note, untilMs }) => {
-    const text = escapeText(reason === 'other' ? note : `${reason}: ${note}`)
-    const until = formatTime(untilMs)
+    const text = reason === 'other' ? note : `${reason}: ${note}`
     const pending = row.brakes.acts ? '' : ', too few keys to act'
-    return `  brake ${out.id(id)} by ${escapeText(label)}  "${text}"  until ${until}${pending}`
+    return `${out.id(id)} by ${label}  "${text}"  until ${formatTime(untilMs)}${pending}`
   })
-  const disputes = disputesOf(row).map(({ id, label, organisation, treeDigest }) => {
-    const builder = `${escapeText(organisation)} (${escapeText(label)})`
-    return `  DISPUTE ${out.id(id)} of ${builder}: built ${out.id(treeDigest)}, release blocked`
-  })
-  return [...brakes, ...disputes]
+  const disputes = disputesOf(row).map(
+    ({ id, label, organisation, treeDigest }) =>
+      `${out.id(id)} of ${organisation} (${label}): built ${out.id(treeDigest)}, release blocked`
+  )
+  const texts = {
+    shadows:
+      shadows && `${shadows.ok} passed, ${shadows.failed} failed, ${shadows.unable} could not run`,
+    votes: votes?.text,
+    endorsement: endorsement?.text,
+    attested:
+      row.attestNeed > 0 &&
+      `${organisationsOf(row).length} of ${row.attestNeed} organisations attest`,
+    brake: brakes,
+    DISPUTE: disputes,
+    queued: row.view.queued.map((id) => out.id(id))
+  }
+  return Object.entries(texts).flatMap(([label, text]) =>
+    [text || []].flat().map((line): Row => [label, escapeText(line)])
+  )
 }
 
 /** Freshness for `--json`. */

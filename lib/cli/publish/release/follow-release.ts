@@ -1,8 +1,7 @@
 /** Seeds a published release and reports its rollout. */
-import { pluralize, escapeText } from '../../../core/base/format-text.ts'
+import { pluralize } from '../../../core/base/format-text.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND, MINUTE } from '../../../core/base/units.ts'
-import { shownProcessName } from '../../../publisher/dashboard/page/wording.ts'
 import { requireRelease } from '../../../publisher/drafts/release.ts'
 import { draftFromStatement, draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
@@ -17,7 +16,6 @@ import { countCoreCopies } from '../../../publisher/network/release-cores.ts'
 import { isLockWanted } from '../../../publisher/home/home-locks.ts'
 import { releaseOf } from '../../../publisher/operations/propose.ts'
 import { equal, toHex } from '../../../core/base/bytes.ts'
-import type { Problem } from '../../../core/problems/types.ts'
 import type { NodeList, NodeRow, RolloutSummary } from '../../../publisher/fleet/types.ts'
 import { combineChecks, endChecks } from '../../../publisher/fleet/node-rows.ts'
 import { countedNodes } from '../../../publisher/fleet/rollout-state.ts'
@@ -27,7 +25,7 @@ import { RolloutObserver, type ChannelStatus } from '../../../publisher/fleet/ro
 import { ClashWatcher, knowledgeOf } from '../../../publisher/operations/settle-clash.ts'
 import { confirmSuccess } from '../../../publisher/release/confirm-success.ts'
 import { restoreCores } from '../../../publisher/operations/published-trees.ts'
-import { describeMeasuredPause, measuredPause } from '../../../publisher/estimate/pauses.ts'
+import { measuredPause } from '../../../publisher/estimate/pauses.ts'
 import { blockingRelease, wasSkippedForNewer } from '../../../publisher/release/queue.ts'
 import { warnIfOnlyPeer } from '../../../publisher/release/roll-call.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
@@ -37,11 +35,9 @@ import { toZ32, toShortZ32 } from '../../../core/trust/z32.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { openKey, type Passphrases } from '../open-key.ts'
-import { ChangeFilter } from '../output/change-filter.ts'
-import { coverageLine, followerLines } from '../output/nodes.ts'
-import { timeLeftText } from '../output/plan.ts'
-import { OutlookPrinter } from '../output/outlook-printer.ts'
-import { rolloutData, rolloutLines } from '../output/rollout.ts'
+import { approvalRows, rolloutData, rolloutDigest } from '../output/rollout.ts'
+import { RolloutPrinter } from '../output/rollout-printer.ts'
+import type { FleetView } from '../output/rollout-screen.ts'
 import { expectsFailureReports, firstFailurePrinter } from './first-failure.ts'
 import {
   copyingEndsMs,
@@ -100,8 +96,8 @@ export async function followRelease(
   if (!flags.has('seeds')) {
     const address = peer.gossip?.address() ?? null
     const at = address === null ? '' : ` at ${address}`
-    if (!session.isSeeder) out.note('another command of this home is seeding it')
-    else out.result('seed', { address }, `seeding${at}; Ctrl-C stops seeding, not the rollout`)
+    if (session.isSeeder)
+      out.result('seed', { address }, `seeding${at}; Ctrl-C stops seeding, not the rollout`)
   }
   const follow = flags.has('seeds') ? seedUntilCopied : followRollout
   for (let data = first; ;) {
@@ -209,7 +205,6 @@ async function followRollout(
     } while (progress.failedNodes.length === 0 && clock.steadyMs() < lastMs && !signal.aborted)
     await showFailure(progress.failedNodes, observer.nodes.read())
   }
-  progress.end(verdict?.result === 'halted')
   const isUnfinished = verdict === null || verdict.result === 'stalled'
   if (session.isSeeder && !progress.isCopied && isUnfinished) {
     out.warn(
@@ -221,7 +216,7 @@ async function followRollout(
   const { result = null, summary = null, lacking = [] } = verdict ?? {}
   const { processes } = progress
   const pause = measuredPause(observer.nodes.read().nodes, toZ32(release.id))
-  if (pause !== null) out.note(describeMeasuredPause(pause))
+  progress.end()
   const final = {
     data: { ...data, result, summary, processes, pause, ...(verdict?.code === null && { lacking }) }
   }
@@ -312,9 +307,7 @@ function findHalt(
   return standingHalt(earlier, verdict, status?.state)
 }
 
-/**
- * Shows the fleet's problems and the channel's state: in place on a terminal, and otherwise when it changes.
- */
+/** Polls the fleet, and shows its problems and the rollout of the release's channel. */
 class ReleaseProgress {
   /** What has judged each process. It is kept when the nodes leave the release. */
   processes: NonNullable<RolloutSummary['processes']> = []
@@ -325,15 +318,13 @@ class ReleaseProgress {
   readonly #release: KnownRelease
   readonly #origin: ReleaseOrigin
   readonly #observer: RolloutObserver
-  readonly #changes = new ChangeFilter()
-  readonly #lead: OutlookPrinter
-  #printed = ''
+  readonly #printer: RolloutPrinter
+  /** The last view, which the summary is made from. */
+  #view: FleetView | null = null
+  #digest = ''
   #ownText: string | null = null
   #blocking: KnownRelease | null = null
-  /** The status that a terminal shows in place. */
-  #live: readonly string[] = []
   #isCopied = false
-  #followers: readonly string[] = []
   readonly #reported = new Set<string>()
 
   constructor(
@@ -346,7 +337,7 @@ class ReleaseProgress {
     this.#release = release
     this.#origin = origin
     this.#observer = observer
-    this.#lead = new OutlookPrinter(context.out, () => session.authority.trustState)
+    this.#printer = new RolloutPrinter(context.out)
   }
 
   async update(): Promise<RolloutVerdict | null> {
@@ -358,7 +349,6 @@ class ReleaseProgress {
     const verdict = rolloutVerdict(release, status, this.#observer.outcomeOf(release))
     this.#isCopied ||= this.#hasCopy(list)
     if (status === undefined) return verdict
-    this.#followers = followerLines(status.progress).map((text) => `  ${text}`)
     const processes = combineChecks(countedNodes(status.nodeRows), toZ32(release.id))
     this.processes = processes.length > 0 ? processes : endChecks(this.processes)
     const { connectedForMs } = this.#observer.nodes
@@ -373,13 +363,18 @@ class ReleaseProgress {
       (isOutdated && verdict === null) ||
       (isConnecting && (verdict === null || status.nodeRows.length === 0))
     ) {
-      this.#live = []
+      // A summary must not repeat a view from before the nodes fell silent.
+      if (status.state === 'unknown')
+        this.#view = { ...list, problems: [], rollouts: [status.progress] }
       this.#context.out.progress('waiting for nodes', '')
     } else {
       const blocking = blockingRelease(authority.trustState, release, status)
       this.#printQueue(blocking)
       const problems = problemsOf(channels, trustFacts(authority.trustState, list.atMs))
-      this.#printStatus(status, list, this.#ownLine(status, verdict, blocking), problems)
+      const ownText = this.#ownLine(status, verdict, blocking)
+      const rollouts = ownText === null ? [status.progress] : []
+      this.#view = { ...list, problems, rollouts }
+      this.#print(this.#view, status, ownText, verdict)
       this.#noteFailures(status)
     }
     await recordFailures(publisher, authority.trustState, this.#observer, [status])
@@ -405,15 +400,9 @@ class ReleaseProgress {
     return hasStore && countCoreCopies(peer, this.#release.body.artifacts).trees > 0
   }
 
-  /** Leaves the last status on the terminal, below what was measured. */
-  end(isHalted: boolean): void {
-    // After a halt, the checks that have passed would only hide the one that failed.
-    for (const one of isHalted ? [] : this.processes)
-      this.#context.out.note(
-        `  ${escapeText(shownProcessName(one, this.processes))} was judged by ${one.text}`
-      )
-    if (this.#live.length > 0) this.#context.out.result('rollout', {}, this.#live)
-    else for (const text of this.#followers) this.#context.out.note(text)
+  /** Prints the summary. */
+  end(): void {
+    if (this.#view !== null && this.#view.rollouts.length > 0) this.#printer.end(this.#view)
   }
 
   #printQueue(blocking: KnownRelease | null): void {
@@ -445,47 +434,23 @@ class ReleaseProgress {
     return `${releaseName(blocking)} is rolling out; no node has reported on it yet.`
   }
 
-  #printStatus(
+  #print(
+    view: FleetView,
     status: ChannelStatus,
-    list: NodeList,
-    ownLine: string | null,
-    problems: readonly Problem[]
+    ownText: string | null,
+    verdict: RolloutVerdict | null
   ): void {
-    const { out } = this.#context
-    // The first line holds counters that change with every report.
-    const lines = ownLine === null ? rolloutLines(this.#context, status).slice(1) : [`  ${ownLine}`]
-    const lead = { problems, rollouts: ownLine === null ? [status.progress] : [], fleet: list }
-    const left = ownLine === null ? this.#timeLeft(status) : null
-    const { awaited } = status.progress
-    const evidence = ownLine !== null || awaited === undefined ? [] : [`  ${escapeText(awaited)}`]
-    const live = [
-      ...this.#lead.lines(lead),
-      ...lines,
-      ...evidence,
-      ...this.#followers,
-      `  ${left === null ? '' : `${left}; `}${coverageLine(list)}`
-    ]
-    if (out.status(live)) {
-      this.#live = live
-      return
-    }
-    this.#lead.print(lead)
-    if (evidence.length > 0 && !out.options.json && this.#changes.isProgressDue(list.atMs))
-      out.note(`${evidence.join('')}${left === null ? '' : `; ${left}`}`)
-    const { state, summary, view } = status
-    const text = out.options.json ? [state, view.failures, summary, ...lines].join() : lines.join()
-    const isNew = this.#changes.isNew(status) || ownLine !== this.#ownText || out.options.json
-    if (!isNew || text === this.#printed) return
-    this.#printed = text
-    this.#ownText = ownLine
-    out.result('rollout', rolloutData(status), lines)
-  }
-
-  /** The estimate is that of the channel's rollout, which a queued release only follows. */
-  #timeLeft({ release, progress }: ChannelStatus): string | null {
-    const left = timeLeftText(progress)
-    if (left === null || equal(release.id, this.#release.id)) return left
-    return `${releaseName(release)}: ${left}; only then does ${releaseName(this.#release)} start`
+    const context = this.#context
+    const { out, flags } = context
+    const isEnding = verdict !== null && (flags.has('wait') || !this.#session.isSeeder)
+    // A log gets the result only once, in the summary.
+    if (!isEnding || out.isLive || out.options.json)
+      this.#printer.show(view, () => approvalRows(context, status))
+    const digest = `${rolloutDigest(context, status)} ${ownText}`
+    const isNew = out.options.json ? digest !== this.#digest : ownText !== this.#ownText
+    if (isNew) out.result('rollout', rolloutData(status), ownText)
+    this.#digest = digest
+    this.#ownText = ownText
   }
 
   /** People read of failures in the list of problems. */

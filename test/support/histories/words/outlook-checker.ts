@@ -2,7 +2,7 @@
  * The rules for the outlook with which `status` and `--wait` begin. They read the text, and compare it
  * with what people have done and with what the nodes do afterwards.
  *
- * - `outlook`: an open rollout has one, and only critical problems precede it. It uses no special terms.
+ * - `outlook`: an open rollout has one, and only the count of nodes and critical problems precede it. It uses no special terms.
  * - `by-itself`: if the rollout is said to go on by itself, nobody has stopped it, and it moves once every
  *   machine is up and the outage is over.
  * - `person`: if it is said to need a person, it does not complete until someone acts or the cause ends.
@@ -16,7 +16,7 @@ import type { Screen, WordsWorld } from './types.ts'
 
 const outlookLine = /^outlook +(\S+) (goes on by itself|needs a person): (.+)/
 const openRollout =
-  /^rollout +\S+(?: +[a-z\d]{8})? +(?!completed|aborted|ended|unknown|no rollout|\w{8} )\w/
+  /^rollout +\S+ (?!.*(?:complete|aborted|replaced|unknown|not being rolled out))\w/
 const specialTerms =
   /\b(?:stage|stall|halt|h[eo]ld|block(?! height)|bak(?:e|ing)|fill|brake|widen|signer|quarantin|shadow|trial)/
 const spreads = /ota-publish (?:widen|resume|revoke)|ota-node (?:apply|unhold)/
@@ -38,8 +38,9 @@ interface Claim {
   readonly sinceMs: number
 }
 
-/** The screen's lines without the outlook and its commands. */
-export function withoutOutlook({ lines }: Pick<Screen, 'lines'>): readonly string[] {
+/** The screen's lines without the count of nodes, and without the outlook and its command. */
+export function withoutOutlook(screen: Pick<Screen, 'lines'>): readonly string[] {
+  const lines = screen.lines.filter((line) => !line.startsWith('nodes '))
   const start = lines.findIndex((line) => outlookLine.test(line))
   const end = lines.findIndex((line, index) => index > start && !line.startsWith(' '))
   return start < 0 ? lines : lines.filter((_, index) => index < start || (end >= 0 && index >= end))
@@ -119,7 +120,7 @@ export class OutlookChecker {
     const open = lines.find((line) => openRollout.test(line))
     if (index < 0 && open !== undefined) this.#world.fail('outlook', screen, `missing: ${open}`)
     if (index < 0) return
-    const before = lines.slice(0, index).find((line) => !/^(?:PROBLEM| )/.test(line))
+    const before = lines.slice(0, index).find((line) => !/^(?:nodes|PROBLEM| )/.test(line))
     const after = lines.slice(index).find((line) => line.startsWith('PROBLEM'))
     const misplaced = before ?? after
     if (misplaced !== undefined) this.#world.fail('outlook', screen, `misplaced: ${misplaced}`)

@@ -2,10 +2,9 @@
 import { formatPlainStatus } from '../../../../lib/cli/node/views/plain-status.ts'
 import { forOperator, withoutSignersAdvice } from '../../../../lib/cli/node/views/operator-hints.ts'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
-import { rolloutLines } from '../../../../lib/cli/publish/output/rollout.ts'
-import { leadingRows } from '../../../../lib/cli/shared/outlook-rows.ts'
+import { approvalRows } from '../../../../lib/cli/publish/output/rollout.ts'
+import { fleetLines, plainLayout } from '../../../../lib/cli/publish/output/rollout-screen.ts'
 import type { CommandContext } from '../../../../lib/cli/shared/program.ts'
-import { formatTable } from '../../../../lib/core/base/format-text.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import {
   decodeStatusReport,
@@ -126,10 +125,7 @@ export class Screens {
     const [row] = rows
     const verdict = rolloutVerdict(row!.release, row, observer.outcomeOf(row!.release))
     const waiting = [
-      ...formatTable(leadingRows(problems, [row!.progress], { fleet })),
-      // Only `watch` shows the first of these lines.
-      ...rolloutLines(plainOutput, row!).toReversed(),
-      ...(row!.progress.awaited === undefined ? [] : [row!.progress.awaited]),
+      ...fleetLines(fleet, plainLayout, () => approvalRows(plainOutput, row!)),
       ...(verdict === null ? [] : [verdict.message])
     ]
     return [

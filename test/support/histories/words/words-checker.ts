@@ -22,7 +22,7 @@ import type { Screen, WordsWorld } from './types.ts'
 const saysFailed = /\bfailed\b|\b[1-9]\d* failures?\b/
 /** These are about something else, such as the state of a node, or leave the question open. */
 const otherFailures =
-  /^nodes .*|whether it has failed|the old version failed most|previous version failed more|\b0 failed|the rollback failed|failed jobs|requests failed|verify\.run failed/g
+  /^nodes .*|whether it has failed|the old version failed most|previous version failed more|\b0 failed|the rollback failed|failed jobs|requests? failed|verify\.run failed/g
 const saysAffected = /^PROBLEM|\bfailing\b|\bfails?\b(?! jobs)|keeps crashing|\b(?:is|are) slow\b/
 const saysOutage = /\boutage\b|the app fails.*a service that it needs may be down/
 /** Advice for the case of an outage does not say that there is one. */
@@ -156,7 +156,7 @@ export class WordsChecker {
         // A version that is slow in its warm-up still works.
         if (part.includes('which works'))
           return doubtsRelease || failsNow || (isWorse && troubledForMs > warmedUpMs)
-        if (!part.includes(`${node.name}:`)) return false
+        if (!part.startsWith(`${node.name} `)) return false
         if (part.includes('works so far')) return isWorse
         return part.includes('no regression so far') && (isWorse || doubtsRelease)
       }

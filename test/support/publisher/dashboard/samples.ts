@@ -10,6 +10,10 @@ import {
   encodeStatusReport,
   type StatusReport
 } from '../../../../lib/core/records/status-report.ts'
+import { headlineOf } from '../../../../lib/publisher/fleet/headline.ts'
+import { countServing } from '../../../../lib/publisher/fleet/node-rows.ts'
+import { rolloutRows } from '../../../../lib/publisher/fleet/rollout-rows.ts'
+import { countedNodes } from '../../../../lib/publisher/fleet/rollout-state.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
 import { keyPairFromSeed, sign } from '../../../../lib/core/trust/keys.ts'
 import { remedy } from '../../../../lib/core/problems/remedy.ts'
@@ -105,6 +109,9 @@ export function makeFleet(
       {
         ...release,
         ...counts,
+        serving: countServing(countedNodes(nodes)),
+        headline: headlineOf(release.label, state),
+        rows: rolloutRows({ release: 'two', nodes: countedNodes(nodes), outcome: null }),
         summary: `2.0.0 is ${state}.`,
         clauses: [{ kind: 'verdict', text: `2.0.0 is ${state}` }],
         stages,

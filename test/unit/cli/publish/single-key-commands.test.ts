@@ -199,7 +199,7 @@ test('a builder attests a matching tree and disputes a different one', async (t)
   const id = String(last(disputed)?.data['attest'])
   t.ok(/attest .* DISPUTE/.test((await signers.run('a', 'log')).stdout))
   const watched = await signers.run('a', ...watchArgs.slice(0, -1))
-  t.ok(watched.stdout.includes(`DISPUTE ${id.slice(0, 8)} of acme (a)`), watched.stdout)
+  t.ok(watched.stdout.includes(`DISPUTE   ${id.slice(0, 8)} of acme (a)`), watched.stdout)
   t.ok(watched.stdout.includes('freshness none: no beacon, trust expires in 364 days'))
   const lift = ['--lift', id.slice(0, 8), '-o', 'file:up.req']
   t.alike((await signers.must('a', 'resume', short, ...lift))['lifts'], [id], 'a resume names it')

@@ -167,7 +167,7 @@ test('watch shows the vote tally', async (t) => {
   await signers.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
   const watchArgs = ['watch', '--once', '--bootstrap', 'none', '--timeout', '1s']
   const { stdout } = await signers.run('a', ...watchArgs)
-  t.ok(stdout.includes('votes: 0 yes, 0 no of 3: the vote is open'), stdout)
+  t.ok(stdout.includes('votes    0 yes, 0 no of 3: the vote is open'), stdout)
   const { lines } = await signers.run('a', ...watchArgs, '--json')
   const votes = lines.find(({ tag }) => tag === 'rollout')?.data['votes']
   t.alike([Object(votes).of, Object(votes).accepted], [3, false])

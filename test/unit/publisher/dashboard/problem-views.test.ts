@@ -1,10 +1,7 @@
 // Every view shows the list of problems before anything else.
 import test from 'brittle'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
-import { ChangeFilter } from '../../../../lib/cli/publish/output/change-filter.ts'
 import { nodeTable } from '../../../../lib/cli/publish/output/nodes.ts'
-import { ProblemPrinter } from '../../../../lib/cli/publish/output/problem-printer.ts'
-import { Output } from '../../../../lib/cli/shared/output.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
 import type { Problem } from '../../../../lib/core/problems/types.ts'
 import { statusBodyBytesMax } from '../../../../lib/core/records/frames/status.ts'
@@ -12,43 +9,26 @@ import {
   decodeStatusReport,
   encodeStatusReport
 } from '../../../../lib/core/records/status-report.ts'
-import { emptyView } from '../../../../lib/core/rollout/decide/rollout-view.ts'
 import { toShortZ32, toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { formatFleetMetrics } from '../../../../lib/publisher/dashboard/metrics.ts'
 import { ProblemEvents } from '../../../../lib/publisher/dashboard/problem-events.ts'
 import { webhookBody } from '../../../../lib/publisher/dashboard/webhook-formats.ts'
 import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
-import type { ChannelStatus } from '../../../../lib/publisher/fleet/rollout-observer.ts'
 import { makeFleet, makeProblem, makeReport } from '../../../support/publisher/dashboard/samples.ts'
 
 const fleetWith = (...problems: readonly Problem[]) => ({ ...makeFleet('baking'), problems })
 
-test('status begins with the problems, and names a shared command once', (t) => {
+test('status begins with the nodes that serve and the problems, and names a shared command once', (t) => {
   const lines = statusLines(fleetWith(makeProblem('web'), makeProblem('a\u001b[2J')))
   t.alike(lines.slice(0, 4), [
+    'nodes       1 of 1 serving: 1 running',
     'PROBLEM     web: 25.0 % of requests fail on 2.0.0',
     'PROBLEM     a\\u{1b}[2J: 25.0 % of requests fail on 2.0.0',
-    '              to stop 2.0.0: ota-publish abort two',
-    'in service  no completed release; nodes run 2.0.0  two'
+    '              to stop 2.0.0: ota-publish abort two'
   ])
   const many = Array.from({ length: 25 }, (_, i) => makeProblem(`web-${i}`))
-  t.ok(statusLines(fleetWith(...many))[11]?.includes('15 more problems'))
-})
-
-test('a log gets each problem once, and its end', (t) => {
-  const lines: string[] = []
-  const stream = { write: (text: string) => lines.push(text.trim()) }
-  const flags = { json: false, long: false, quiet: false, verbose: false, progress: true }
-  const printer = new ProblemPrinter(new Output(stream, stream, { program: 'test', ...flags }))
-  const problem = makeProblem('web')
-  for (const list of [[], [problem], [{ ...problem, text: 'another figure' }], [], []])
-    printer.print(list)
-  t.alike(lines, [
-    'PROBLEM  web: 25.0 % of requests fail on 2.0.0',
-    'to stop 2.0.0: ota-publish abort two',
-    'no problems are reported any more'
-  ])
+  t.ok(statusLines(fleetWith(...many))[12]?.includes('15 more problems'))
 })
 
 test('the metrics begin with the problems, and nodes cannot create many series', (t) => {
@@ -87,34 +67,6 @@ test('the webhook announces a lasting problem once, and again after it has ended
   )
   const [again] = during(20, problem)
   t.ok(again?.event === 'problems' && again.id !== first?.id)
-})
-
-test('a log repeats a rollout when it has moved, and not when the awaited nodes change', (t) => {
-  const filter = new ChangeFilter()
-  const isNew = ([running, awaited]: readonly [number, string]): boolean => {
-    const status = {
-      channel: '',
-      release: { body: { seq: 2 } },
-      state: 'baking',
-      running,
-      nodes: 30
-    }
-    const progress = { clauses: [{ kind: 'awaited', text: awaited }] }
-    const others = { approvals: {}, brakes: { live: [] }, attested: [] }
-    return filter.isNew({
-      ...status,
-      ...others,
-      progress,
-      view: emptyView
-    } as unknown as ChannelStatus)
-  }
-  const steps = [
-    [1, 'a'],
-    [1, 'b'],
-    [3, 'c'],
-    [4, 'c']
-  ] as const
-  t.alike(steps.map(isNew), [true, false, false, true])
 })
 
 test('a row shows faults, names other nodes, and tells a revoked node from a stranger', (t) => {

@@ -1,19 +1,11 @@
 /** Text for people says each thing once, and only what is true. */
 import test from 'brittle'
 import { countLine, nodeTable } from '../../../../lib/cli/publish/output/nodes.ts'
-import { ProblemPrinter } from '../../../../lib/cli/publish/output/problem-printer.ts'
 import { Output } from '../../../../lib/cli/shared/output.ts'
-import type { Problem } from '../../../../lib/core/problems/types.ts'
 import { shownProcessName, withNodeName } from '../../../../lib/publisher/dashboard/page/wording.ts'
 import { planValues } from '../../../../lib/publisher/drafts/read-plan.ts'
-import {
-  makeFleet,
-  makeProblem,
-  makeReport,
-  makeRow
-} from '../../../support/publisher/dashboard/samples.ts'
+import { makeFleet, makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { remedy } from '../../../../lib/core/problems/remedy.ts'
-import { describeReason } from '../../../../lib/core/records/describe-reason.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
 
@@ -23,18 +15,11 @@ const fleetOf = (...names: readonly string[]) =>
     names.map((name, index) => makeRow(name, { key: String(index + 1).repeat(52) }))
   )
 
-function openOutput(json = false): { out: Output; lines: string[] } {
+function openOutput(): { out: Output; lines: string[] } {
   const lines: string[] = []
   const stream = { write: (text: string) => lines.push(text.trim()) }
-  const flags = { json, long: false, quiet: false, verbose: false, progress: true }
+  const flags = { json: false, long: false, quiet: false, verbose: false, progress: true }
   return { out: new Output(stream, stream, { program: 'test', ...flags }), lines }
-}
-
-function failure(node: number, severity: Problem['severity']): Problem {
-  const problem = makeProblem(`web-${node}`)
-  const why = remedy('to see it', { kind: 'why', node: String(node).repeat(8) })
-  const text = `2.0.0 failed: ${describeReason(statusReason('QUARANTINED', 'it exited', { exitCode: 3 }))}`
-  return { ...problem, kind: 'failed', severity, text, remedies: [why, ...problem.remedies] }
 }
 
 test('a hint names the node only if the name is plain and unique', (t) => {
@@ -47,50 +32,11 @@ test('a hint names the node only if the name is plain and unique', (t) => {
   t.is(withNodeName(revoke, fleetOf('web-1')), 'ota-publish revoke 11111111')
 })
 
-test('a log does not call the problems of a silent node over', (t) => {
-  const { out, lines } = openOutput()
-  const printer = new ProblemPrinter(out)
-  const problem = makeProblem('web-1')
-  const print = (atMs: number, state: string, ...problems: readonly Problem[]): number => {
-    const nodes = [makeRow('web-1', { key: problem.node!.key, state })]
-    printer.print(problems, { nodes, sample: false, atMs })
-    return lines.length
-  }
-  const count = print(0, 'trial', problem)
-  t.alike([print(60_000, 'offline'), print(80_000, 'offline')], [count, count])
-  t.is(print(90_000, 'running'), count + 1)
-})
-
 test('a node that its operator has rolled back is not listed as held', (t) => {
   const nodes = ['operator', 'hold'].map((code) =>
     makeRow(code, { state: 'held', reason: statusReason(code, '') })
   )
   t.is(countLine(makeFleet('baking', nodes), nodes), '2 nodes: 1 rolled back, 1 held')
-})
-
-test('one failure on two nodes takes four lines, and JSON still has every change', (t) => {
-  const steps = [
-    [failure(1, 'critical')],
-    [failure(1, 'warning'), failure(2, 'critical')],
-    [failure(1, 'warning'), failure(2, 'warning')],
-    [failure(1, 'critical')]
-  ]
-  const print = (json: boolean): readonly string[] => {
-    const { out, lines } = openOutput(json)
-    const printer = new ProblemPrinter(out)
-    for (const problems of steps) printer.print(problems, fleetOf('web-1', 'web-2'))
-    return lines
-  }
-  t.alike(print(false), [
-    'PROBLEM  web-1: 2.0.0 failed: it exited (exit status 3)',
-    'to see it: ota-publish why web-1',
-    'to stop 2.0.0: ota-publish abort two',
-    'PROBLEM  web-2: 2.0.0 failed: it exited (exit status 3)'
-  ])
-  t.alike(
-    print(true),
-    steps.map((problems) => JSON.stringify({ tag: 'problems', data: { problems } }))
-  )
 })
 
 test('the invite file is mentioned once if every node has it, and else on its row', (t) => {

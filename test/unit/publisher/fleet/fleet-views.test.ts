@@ -42,7 +42,7 @@ function observe(fields: Partial<ObservedRollout>) {
   const state = rolloutState(rollout)
   const channel = { channel: 'stable', releases: [], rollout: null, inService: null, nodes: [] }
   const outlook = observedOutlook(rollout, state, channel)
-  const clauses = summarizeRollout(rollout, state, outlook)
+  const { clauses } = summarizeRollout(rollout, state, outlook)
   return { state, outlook, clauses, sentence: stateSentence({ clauses }) }
 }
 
@@ -190,11 +190,15 @@ test('status says what is in service, what is rolling out and what is queued', (
   const rollouts = [{ ...fleet.rollouts[0]!, inService, clauses }]
   const releases = [{ ...fleet.releases[0]!, release: 'three', label: '3.0.0', state: 'queued' }]
   t.alike(statusLines({ ...fleet, rollouts, releases }), [
-    'in service  1.0.0  one  on 1 of 1 node',
-    'rollout     2.0.0  two  observing, on 1 of 1 node, stage 1 of 2, about 15 min left',
+    'nodes       1 of 1 serving: 1 running',
+    'rollout     2.0.0 is under observation',
+    '            stage 1 of 2, about 15 min left',
     '            no peer has tested it',
+    'in service  1.0.0  one  on 1 of 1 node',
     'queued      3.0.0  three',
-    'nodes       1 node: 1 waiting'
+    '',
+    'NODE  VERSION  STATE',
+    'web   1.0.0    running'
   ])
 })
 
@@ -275,7 +279,7 @@ test('without peers the views say unknown', { timeout: 120_000 }, async (t) => {
     signers.run('a', ...`${command} --bootstrap none --host 127.0.0.1 --timeout 300ms`.split(' '))
   const { exit, stdout } = await run('watch --once')
   t.is(exit, 0)
-  t.ok(stdout.includes('"1.0.0"  unknown\n') && stdout.includes('no peer answered'), stdout)
+  t.ok(stdout.includes('The state of 1.0.0 is unknown: no peer answered'), stdout)
   t.is((await run('nodes --json')).lines.at(-1)?.code, 'NO_PEERS')
   for (const flag of ['--state fialed', '--label rack']) t.is((await run(`nodes ${flag}`)).exit, 2)
   for (const flag of ['--listen 70000', '--webhook hooks', '--allow-host fleet.test:80']) {
@@ -283,14 +287,36 @@ test('without peers the views say unknown', { timeout: 120_000 }, async (t) => {
   }
 })
 
-test('a release that has exited is not said to run', (t) => {
-  const faults = { app: { health: 'down', forMs: 0 } }
-  const text = describe({ nodes: [makeRow('a', { release: 'two', state: 'trial', faults })] })
-  t.ok(text.includes('is installed, but not healthy, on 1 of 1 node'), text)
+test('a release that has exited is not said to run, but one that has just started is', (t) => {
+  const [exited, started] = [
+    { health: 'down', forMs: 0 },
+    { health: 'starting', forMs: 2_000 }
+  ].map((app) =>
+    describe({ nodes: [makeRow('a', { release: 'two', state: 'trial', faults: { app } })] })
+  )
+  t.is(
+    exited,
+    'v2 is rolling out and runs on 0 of 1 node (and installed on 1 without a working app).'
+  )
+  t.is(started, 'v2 is rolling out and runs on 1 of 1 node.')
 })
 
-test('a release that has just started is not called unhealthy', (t) => {
-  const faults = { app: { health: 'starting', forMs: 2_000 } }
-  const text = describe({ nodes: [makeRow('a', { release: 'two', state: 'trial', faults })] })
-  t.absent(text.includes('not healthy'), text)
+const completedOn = (...nodes: ObservedRollout['nodes']) => stateOf({ outcome: 'completed', nodes })
+
+test('a completed release that has failed, and runs nowhere, has failed', (t) => {
+  const failed = makeRow('a', { state: 'failed' })
+  t.is(completedOn(failed), 'failed')
+  for (const other of [
+    { state: 'running', release: 'two' },
+    { state: 'offline', release: 'two' },
+    { state: 'unknown' },
+    { state: 'offline', release: null }
+  ])
+    t.is(completedOn(failed, makeRow('b', other)), 'completed', JSON.stringify(other))
+  t.is(completedOn(makeRow('a', { state: 'held' })), 'completed')
+})
+
+test('a first release that fails its verify command has failed', (t) => {
+  const reason = statusReason('HEALTH_FAILED', 'verify.run exited', { findingKind: 'test' })
+  t.is(first(makeRow('a', { release: 'two', state: 'unhealthy', reason })), 'failed')
 })

@@ -36,7 +36,7 @@ test('status counts followers by version, and gives their failures as one hint',
   ])
   t.ok(text.includes('807 followers: 500 on 2.0.0, 307 on 1.0.0 (7 offline)'), text)
   t.ok(text.includes('2.0.0 failed on 300 followers, which does not affect the rollout: it exited'))
-  t.ok(/^nodes +2 nodes: 2 \w+$/m.test(text))
+  t.ok(/^nodes +2 of 2 serving: 2 \w+$/m.test(text))
   t.absent(text.includes('stranger') || text.includes('\u001B'))
 })
 
@@ -87,7 +87,7 @@ test('a sample scales the followers, and not the members', (t) => {
   const sample = { sample: true, total: 10_002 }
   const text = statusOf(followers(1_000), sample)
   t.ok(text.includes('about 10000 followers: 10000 on 1.0.0'), text)
-  t.ok(/^nodes +2 nodes: 2 \w+$/m.test(text))
+  t.ok(/^nodes +2 of 2 serving: 2 \w+$/m.test(text))
   t.is(sampleScale({ ...makeFleet('filling', [makeRow('a'), ...followers(9)]), ...sample }), 1)
 })
 

@@ -50,11 +50,15 @@ test('a release is not in service on a node whose app is down', (t) => {
   const others = countNotServing({ nodes, release: 'two', scale: 1 } as unknown as ObservedRollout)
   const fleet = makeFleet('completed', nodes)
   const inService = { release: 'two', label: '2.0.0', running: 4, ...others }
-  const [line] = statusLines({
+  const lines = statusLines({
     ...fleet,
     rollouts: [{ ...fleet.rollouts[0]!, nodes: 4, inService }]
   })
-  t.is(line, 'in service  2.0.0  two  on 2 of 4 nodes (and installed on 2 without a working app)')
+  t.ok(
+    lines.includes(
+      'in service  2.0.0  two  on 2 of 4 nodes (and installed on 2 without a working app)'
+    )
+  )
 })
 
 test('no time is named while the node whose turn it is has no working app', (t) => {

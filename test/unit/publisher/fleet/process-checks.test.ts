@@ -43,7 +43,7 @@ test('status lists each process with what judged it on any node', (t) => {
     })
   })
   const rollouts = [{ ...fleet.rollouts[0]!, processes: combineChecks(nodes, 'two') }]
-  t.alike(statusLines({ ...fleet, rollouts }).slice(-5, -1), [
+  t.alike(statusLines({ ...fleet, rollouts }).slice(3, 7), [
     'judged by   web: requests, errors in its output, a probe',
     '            mailer: errors in its output, activity',
     '            video: nothing (it only had to keep running)',
@@ -78,11 +78,11 @@ test('the checks displace no label from a full report', (t) => {
 
 test('status does not count an offline node as one that runs the release', (t) => {
   const inService = { release: 'two', label: '2.0.0', running: 4, offline: 1 }
-  const [first] = statusLines({
+  const lines = statusLines({
     ...fleet,
     rollouts: [{ ...fleet.rollouts[0]!, nodes: 4, inService }]
   })
-  t.is(first, 'in service  2.0.0  two  on 3 of 4 nodes (and on 1 offline, when last seen)')
+  t.ok(lines.includes('in service  2.0.0  two  on 3 of 4 nodes (and on 1 offline, when last seen)'))
 })
 
 test('a release that was rolled back no longer awaits a result', (t) => {

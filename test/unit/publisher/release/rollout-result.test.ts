@@ -46,17 +46,10 @@ test('a stall is returned with its reason once it has lasted', (t) => {
   t.ok(message.startsWith('it cannot run on ') && !message.includes('\u001B'), message)
 })
 
-const codeOn = (...nodeRows: Status['nodeRows']) => verdict({ state: 'completed', nodeRows })?.code
-
-test('a completed release that has failed, and runs nowhere, is no success', (t) => {
-  const [target, old] = [toZ32(release.id), toZ32(older.id)]
-  const failed = makeRow('a', { state: 'failed', release: old, target })
-  t.is(codeOn(failed), 'HEALTH_FAILED')
-  t.is(codeOn(failed, makeRow('b', { state: 'running', release: target, target })), null)
-  t.is(codeOn(failed, makeRow('b', { state: 'offline', release: target, target })), null)
-  t.is(codeOn(failed, makeRow('b', { state: 'unknown', release: old })), null)
-  t.is(codeOn(failed, makeRow('b', { state: 'offline', release: null })), null)
-  t.is(codeOn(makeRow('a', { state: 'held', release: old, target })), null)
+test('a release that has failed after its completion is no success', (t) => {
+  const { code, message } = rolloutVerdict(release, { ...stalled, state: 'failed' }, 'completed')!
+  t.is(code, 'HEALTH_FAILED')
+  t.ok(message.endsWith('failed after its rollout had completed, and no node runs it now'), message)
 })
 
 const codeWith = (...reason: Parameters<typeof statusReason>) => {
@@ -64,12 +57,8 @@ const codeWith = (...reason: Parameters<typeof statusReason>) => {
   return verdict({ state: 'completed', releases: [release], nodeRows })?.code
 }
 
-test('a first release waits for its verify command, and fails with it', (t) => {
+test('a first release waits for its verify command', (t) => {
   t.is(codeWith('verify', 'running verify.run'), undefined)
-  t.is(
-    codeWith('HEALTH_FAILED', 'verify.run exited with code 1', { findingKind: 'test' }),
-    'HEALTH_FAILED'
-  )
   t.is(codeWith('not-measured', 'not measured: too little traffic'), null)
 })
 

@@ -1,0 +1,140 @@
+/** What each node does in a rollout, with its measurements, and their sum. */
+import { pluralize } from '../../core/base/format-text.ts'
+import { formatAge } from '../../core/base/quantities.ts'
+import { describeMeasuredPause, measuredPause } from '../estimate/pauses.ts'
+import { describeAwaited } from './awaited-evidence.ts'
+import { absenceOf } from './node-rows.ts'
+import { isAppDown, type ObservedRollout } from './rollout-state.ts'
+import type { Impact, NodeRow, Rates, RolloutRow, RowState, Tone } from './types.ts'
+
+type Rollout = Pick<ObservedRollout, 'release' | 'nodes' | 'pending' | 'problems' | 'outcome'>
+
+/** The worst first, which is also the order of the rows. */
+const tones: Readonly<Record<RowState, Tone>> = {
+  down: 'bad',
+  failing: 'bad',
+  'rolling back': 'warn',
+  'rolled back': 'warn',
+  'not upgraded': 'warn',
+  offline: 'warn',
+  'no app': 'warn',
+  measuring: 'busy',
+  upgrading: 'busy',
+  testing: 'busy',
+  held: 'muted',
+  'shut down': 'muted',
+  unknown: 'muted',
+  downloading: 'good',
+  running: 'good'
+}
+const order = Object.keys(tones)
+
+export function rolloutRows(rollout: Rollout): readonly RolloutRow[] {
+  const { nodes, release, outcome, problems = [] } = rollout
+  const namesakes = Map.groupBy(nodes, ({ name }) => name)
+  const byNode = Map.groupBy(problems, ({ node }) => node?.key)
+  const rows = nodes.map((node): RolloutRow => {
+    const { key, name, version } = node
+    const own = byNode.get(key) ?? []
+    const isFailing = own.some(({ severity }) => severity === 'critical')
+    const state = stateOf(rollout, node, isFailing)
+    const isLeftOnIt = node.release === release && outcome !== null && outcome !== 'completed'
+    return {
+      key,
+      name: namesakes.get(name)?.length === 1 ? name : `${name} (${key.slice(0, 8)})`,
+      version,
+      state,
+      tone: tones[state],
+      isNotable: tones[state] !== 'good' || own.length > 0 || isLeftOnIt,
+      figures: figuresOf(node, release),
+      note: noteOf(node, state)
+    }
+  })
+  return rows.toSorted((a, b) => rank(a) - rank(b))
+}
+
+function rank({ state, isNotable }: RolloutRow): number {
+  return isNotable ? order.indexOf(state) : order.length
+}
+
+/** For a node that takes part in no rollout, such as a revoked one. */
+export function stateWithoutRollout(node: NodeRow): Pick<RolloutRow, 'state' | 'tone'> {
+  const state = stateOf({ release: node.target ?? '', outcome: null, nodes: [] }, node, false)
+  return { state, tone: tones[state] }
+}
+
+function stateOf(rollout: Rollout, node: NodeRow, isFailing: boolean): RowState {
+  const { release, outcome, pending } = rollout
+  const { state, target, pace } = node
+  const absence = absenceOf(node)
+  if (absence === 'stopped') return 'shut down'
+  if (absence === 'offline' || absence === 'unknown') return absence
+  if (state === 'rolling-back') return 'rolling back'
+  if (state === 'upgrading') return pace?.awaits?.kind === 'shadow' ? 'testing' : state
+  if (node.release === null) return 'no app'
+  // A node that keeps a release despite a finding reports itself as unhealthy, but still serves.
+  if (absence === 'down' && node.reason?.findingKind === undefined)
+    return state === 'trial' && !isAppDown(node) ? 'upgrading' : absence
+  if (isFailing || absence === 'down') return 'failing'
+  if (node.release === release)
+    return outcome === null && pending?.has(node.key) === true ? 'measuring' : 'running'
+  if (hasRun(node, release)) return 'rolled back'
+  if (state === 'failed' && target === release) return 'not upgraded'
+  return state === 'held' || state === 'downloading' ? state : 'running'
+}
+
+/** Whether the node serves the release, or its report shows that it has done so. */
+function hasRun(node: NodeRow, release: string): boolean {
+  const isReturn = node.reason?.kind === 'rolled-back' || node.reason?.code === 'operator'
+  const isMeasured = node.rates?.release === release
+  return node.release === release || isMeasured || (isReturn && node.target === release)
+}
+
+/** The reason of a failure is in the list of problems. */
+function noteOf(node: NodeRow, state: RowState): string {
+  if (node.state === 'offline') return `last seen ${formatAge(node.ageMs)}`
+  if (state === 'measuring') return describeAwaited(node)
+  const { reason } = node
+  const isWaiting = node.state === 'held' || node.state === 'waiting'
+  return isWaiting && reason?.audience === 'operator' ? reason.text : ''
+}
+
+function figuresOf({ rates }: NodeRow, release: string): RolloutRow['figures'] {
+  const versions = rates?.release === release ? [rates.old, rates.new] : []
+  const latencies = versions.flatMap(({ p95Ms }) => (p95Ms ? Number(p95Ms.toPrecision(3)) : []))
+  return [
+    ...figure('errors', versions.filter(({ requests }) => requests > 0).map(errorPercent), '%'),
+    ...figure('p95', latencies, 'ms')
+  ]
+}
+
+function figure(name: string, values: readonly (string | number)[], unit: string) {
+  return values.length === 0 ? [] : [{ name, text: `${values.join(' → ')} ${unit}` }]
+}
+
+function errorPercent({ errors, requests }: Pick<Rates, 'errors' | 'requests'>): string {
+  return ((100 * errors) / requests).toFixed(1)
+}
+
+const count = (value: number): string => value.toLocaleString('en-US')
+
+/** Null until a node has run the release. In a sample, it covers only the listed nodes. */
+export function impactOf({ nodes, release }: Rollout): Impact | null {
+  const tried = nodes.filter((node) => hasRun(node, release))
+  if (tried.length === 0) return null
+  const sum = (value: (node: NodeRow) => number): number =>
+    tried.reduce((total, node) => total + value(node), 0)
+  const counted = ({ rates }: NodeRow) => (rates?.release === release ? rates.new : null)
+  const requests = sum((node) => counted(node)?.requests ?? 0)
+  const failed = sum((node) => counted(node)?.errors ?? 0)
+  const wentBack = tried.filter((node) => node.release !== release).length
+  const pause = measuredPause(nodes, release)
+  const share = failed === 0 ? '' : ` (${errorPercent({ errors: failed, requests })} %)`
+  const parts = [
+    `it ran on ${tried.length} of ${pluralize(nodes.length, 'node')}${wentBack > 0 ? `, and ${wentBack} went back` : ''}`,
+    requests > 0 && `${count(failed)} of ${count(requests)} requests failed${share}`,
+    pause !== null && describeMeasuredPause(pause)
+  ]
+  const text = parts.filter((part) => part !== false).join('; ')
+  return { nodes: tried.length, wentBack, requests, failed, text }
+}
