@@ -1,48 +1,23 @@
-/** What a node tells the fleet about itself. A rollout takes only the order of the nodes from it. */
-import { alloc, fromText, type Bytes } from '../base/bytes.ts'
+/**
+ * The body of a status record: what a node tells the fleet about itself. To add a field, add an entry
+ * to `essentialFields`, `usefulFields` or `detailFields`. Its type, encoding and decoding follow from that.
+ */
+import { fromText, type Bytes } from '../base/bytes.ts'
 import { orNull } from '../base/errors.ts'
 import { decodeWhole, encodeWhole, struct, type Codec, type Infer } from './codec/codec.ts'
-import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
+import { ext, extensionsMax, inOrder, opt, type Ext } from './codec/collections.ts'
 import { bool, fixed, id, oneOf, text, u32, u8, uint } from './codec/primitives.ts'
 import { statusBodyBytesMax } from './frames/status.ts'
 import type { NodeFaults } from './node-faults.ts'
 import { nodePace, nodeTiming, type NodePace } from './node-pace.ts'
-import { nodePause, type NodePause } from './node-pause.ts'
-import type { Observation } from './observation.ts'
-import type { RunningProcesses } from './running-processes.ts'
-import { processChecks, type ProcessChecks } from './process-checks.ts'
-import { sharedProcesses, type SharedProcesses } from './shared-processes.ts'
-import type { NodeGroup } from './node-group.ts'
-import { encodeKinds, withKinds } from './status-kinds.ts'
+import { nodePause } from './node-pause.ts'
+import { processChecks } from './process-checks.ts'
+import { sharedProcesses } from './shared-processes.ts'
+import { kindsOf, sentKinds, withKinds } from './status-kinds.ts'
 import type { StatusReason } from './status-reason.ts'
 
 const labelsMax = 32
-const extensionsMax = 16
-const sharesFailuresTag = 129
-const versionTag = 131
-const hasInviteTag = 130
-const isAloneTag = 132
-const hasStoppedTag = 133
-const variablesTag = 146
-const processesTag = 153
-const clockTag = 149
-const listenedTag = 156
-const paceTag = 160
-const timingTag = 215
-const pauseTag = 216
-const checksTag = 175
-const responsibilityTag = 170
-const groupTag = 172
-const runningProcessesTag = 180
-const recordsErrorsTag = 191
-const kindsTag = 214
-const routeNamesTag = 221
-const observationTag = 222
 const runningProcessesMax = 32
-/** A report names this many optional parts that do not work. */
-const partFaultsMax = 4
-/** A report names this many causes of checks that cannot run. */
-const brokenChecksMax = 4
 /** A report names this many members that its node waits for. */
 export const awaitedMembersMax = 8
 /** A node names this many of the newest changes of variables that its app has. */
@@ -105,165 +80,8 @@ const reason = struct({
   signal: opt(clipped(16))
 })
 
-export interface StatusReport extends Omit<Infer<typeof report>, 'ext' | 'reason'> {
-  readonly reason: StatusReason | null
-  /** Whether it answers its signers' requests for its failures. */
-  readonly sharesFailures?: boolean
-  /** Whether a program that embeds the library records `errors`. Older libraries omit it. */
-  readonly recordsErrors?: boolean
-  /** Whether no other member is among its peers. Older nodes omit it. */
-  readonly isAlone?: boolean
-  /** Whether this is its last report before an orderly stop. Older nodes and libraries omit it. */
-  readonly hasStopped?: boolean
-  /** Its system clock at the time of signing. Older nodes and libraries omit it. */
-  readonly clockMs?: number
-  /** For how long it has run with other members as peers. Older nodes and libraries omit it. */
-  readonly listenedMs?: number
-  /** The node's version of Upswell. Older nodes omit it. */
-  readonly version?: string
-  /** Whether a reusable invite file is on its machine. Sent only where its name is. */
-  readonly hasInvite?: boolean | undefined
-  /** Absent if its channel has no variables. Older nodes omit it. */
-  readonly variables?: Infer<typeof variables> | undefined
-  /** Absent unless a process of its release runs on one server only. */
-  readonly processes?: SharedProcesses | undefined
-  /** Absent if no worker or scheduled job runs. Older nodes omit it. */
-  readonly runningProcesses?: RunningProcesses | undefined
-  /** It changes all the time, and so is sent only with other news. Older nodes and libraries omit it. */
-  readonly pace?: NodePace | undefined
-  /** Present during a rollout or a fault. Like `pace`, it is no news by itself. Older nodes and libraries omit it. */
-  readonly observation?: Observation | undefined
-  /** Nodes before 0.35.0 omit it. */
-  readonly pause?: NodePause | undefined
-  /** How much depends on its app, from 0 to 100. Older nodes and libraries omit it. */
-  readonly responsibility?: number | undefined
-  /** Absent without `handover.maxUnavailable`. Older nodes omit it. */
-  readonly group?: NodeGroup | undefined
-  /** What has judged each process of the running release. Older nodes and libraries omit it. */
-  readonly checks?: readonly ProcessChecks[]
-  /** What the aliases of routes stand for. Sent only with the node's name, in a private network. */
-  readonly routeNames?: Infer<typeof routeNames> | undefined
-  /** Absent if it has none. Older nodes omit them. */
-  readonly faults?: NodeFaults | undefined
-}
-
-/** `changes` are the first eight bytes of their ids. */
-const variables = struct({ state: clipped(16), changes: inOrder(reportedChangesMax, fixed(8)) })
-
-const observation = struct({
-  result: clipped(16),
-  forMs: uint,
-  ageMs: uint,
-  runningMs: opt(uint),
-  variablesMs: opt(uint)
-})
-
-const nodeGroup = struct({ id: clipped(16), members: uint, maxUnavailable: uint })
-
-type Faults = Required<Omit<NodeFaults, 'clock' | 'hasReturned' | 'staysRolledBack'>>
-
-const processFault = struct({
-  name: clipped(32),
-  state: clipped(16),
-  dueMs: opt(uint),
-  exit: clipped(40)
-})
-
-const runningProcesses: Codec<RunningProcesses> = struct({
-  entries: inOrder(
-    runningProcessesMax,
-    struct({
-      name: clipped(32),
-      release: clipped(8),
-      state: clipped(16),
-      count: uint,
-      sinceMs: opt(uint)
-    })
-  ),
-  omitted: uint
-})
-
-/** A list that is shortened on writing. */
-function firstOf<T>(max: number, item: Codec<T>): Codec<readonly T[]> {
-  const list = inOrder(max, item)
-  return { ...list, write: (writer, values) => list.write(writer, values.slice(0, max)) }
-}
-
-const awaitedMembers = inOrder(awaitedMembersMax, struct({ key: clipped(8), state: clipped(16) }))
-const parts = firstOf(partFaultsMax, struct({ part: clipped(16), number: uint, code: clipped(24) }))
-
-const brokenCheck = struct({
-  kind: clipped(16),
-  names: firstOf(16, clipped(64)),
-  cause: clipped(128)
-})
-
-const routeChange = struct({
-  measure: clipped(16),
-  old: opt(uint),
-  new: uint,
-  others: uint,
-  alias: u32
-})
-const routeNames = firstOf(2, struct({ alias: u32, name: clipped(128) }))
-
-const diagnosis = struct({
-  worksAgain: bool,
-  isUnblamed: bool,
-  shared: opt(struct({ release: clipped(52), isOngoing: bool, awaitsVerdict: bool })),
-  risenRoute: opt(routeChange),
-  compared: opt(struct({ release: clipped(8), isInDoubt: bool, route: opt(routeChange) }))
-})
-
-/** Each fault is an extension of its own, so that a reader skips only those that it does not know. */
-const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Faults[Name]>] } = {
-  errors: [
-    140,
-    struct({ outcome: clipped(16), count: uint, requests: uint, spanMs: uint, usualPpm: opt(uint) })
-  ],
-  disk: [141, struct({ code: clipped(32), freeBytes: opt(uint) })],
-  app: [142, struct({ health: clipped(16), forMs: uint })],
-  behind: [143, struct({ forMs: uint })],
-  regression: [144, struct({ state: clipped(16), attempt: uint, finding: clipped(96) })],
-  turn: [241, struct({ release: clipped(52), step: clipped(16), forMs: uint })],
-  waiting: [152, struct({ cause: clipped(16), forMs: uint, members: awaitedMembers })],
-  plannedSwitch: [237, struct({ release: clipped(52), state: clipped(16) })],
-  canary: [171, struct({ forMs: uint, members: awaitedMembers })],
-  finding: [173, struct({ state: clipped(16), text: clipped(160) })],
-  command: [174, struct({ release: clipped(52), state: clipped(16), forMs: uint })],
-  unexplained: [179, struct({ release: clipped(52) })],
-  outage: [189, struct({ release: clipped(52), error: clipped(64) })],
-  parts: [148, parts],
-  brokenChecks: [197, firstOf(brokenChecksMax, brokenCheck)],
-  peerTest: [213, struct({ state: clipped(16) })],
-  missingCopy: [198, struct({ cause: clipped(16) })],
-  diagnosis: [220, diagnosis],
-  processes: [154, firstOf(3, processFault)],
-  variables: [145, struct({ state: clipped(16) })]
-}
-const faultNames = Object.keys(faultFields) as readonly (keyof Faults)[]
-
-function encodeFault<Name extends keyof Faults>(
-  name: Name,
-  fault: Faults[Name] | undefined
-): Ext[] {
-  const [tag, codec] = faultFields[name]
-  return fault === undefined ? [] : [{ tag, bytes: encodeWhole(codec, fault, 'status') }]
-}
-
-/** Skips a fault that cannot be read, so that the rest of the report still counts. */
-function decodeFaults(extensions: readonly Ext[]): NodeFaults | null {
-  const options = { what: 'status', bytesMax: statusBodyBytesMax }
-  const entries = faultNames.flatMap((name) => {
-    const [tag, codec] = faultFields[name]
-    const field = extensions.find((other) => other.tag === tag)
-    const fault = field && orNull(() => decodeWhole<object>(codec, field.bytes, options))
-    return fault ? [[name, fault] as const] : []
-  })
-  return entries.length === 0 ? null : Object.fromEntries(entries)
-}
-
-const report = struct({
+/** The fields that every report has. */
+const body = struct({
   /** Empty if the node is anonymous. */
   name: clipped(64),
   labels: inOrder(labelsMax, struct({ name: clipped(32), value: clipped(64) })),
@@ -281,170 +99,309 @@ const report = struct({
   ext
 })
 
-/** The list of running processes, and then ever shorter forms of it. */
-function* runningFields({ runningProcesses: all }: StatusReport): Generator<Ext> {
-  if (all === undefined) return
-  for (let count = Math.min(all.entries.length, runningProcessesMax); count >= 0; count--) {
-    const omitted = all.omitted + all.entries.length - count
-    const bytes = encodeWhole(
-      runningProcesses,
-      { entries: all.entries.slice(0, count), omitted },
-      'status'
-    )
-    if (bytes.byteLength <= statusBodyBytesMax) yield { tag: runningProcessesTag, bytes }
-  }
+/** An optional field. It is an extension of its own, so a reader skips only those that it does not know. */
+interface Field<T> {
+  readonly tag: number
+  encode(value: T): Bytes
+  decode(bytes: Bytes): T
+  /** Ever shorter forms of the value, for a report that has no room for all of it. */
+  shorten?(value: T): readonly T[]
 }
 
-/** The checks that cannot run, and then ever fewer of them. */
-function brokenCheckFields(all: NodeFaults['brokenChecks'] = []): readonly Ext[] {
-  return all.flatMap((_, omitted) => {
-    const kept = all.slice(0, all.length - omitted)
-    return encodeFault('brokenChecks', kept).filter(
-      ({ bytes }) => bytes.byteLength <= statusBodyBytesMax
-    )
-  })
-}
+const decodeOptions = { what: 'status', bytesMax: statusBodyBytesMax }
 
-function checksFields({ checks = [] }: StatusReport): readonly Ext[] {
-  if (checks.length === 0) return []
-  return [{ tag: checksTag, bytes: encodeWhole(processChecks, checks, 'status') }]
-}
-
-function routeNameFields({ routeNames: names }: StatusReport): readonly Ext[] {
-  return names ? [{ tag: routeNamesTag, bytes: encodeWhole(routeNames, names, 'status') }] : []
-}
-
-function observationFields({ observation: seen }: StatusReport): readonly Ext[] {
-  return seen ? [{ tag: observationTag, bytes: encodeWhole(observation, seen, 'status') }] : []
-}
-
-function pauseFields({ pause }: StatusReport): readonly Ext[] {
-  return pause ? [{ tag: pauseTag, bytes: encodeWhole(nodePause, pause, 'status') }] : []
-}
-
-function timingFields({ pace }: StatusReport): readonly Ext[] {
-  if (pace?.timing === undefined) return []
-  return [{ tag: timingTag, bytes: encodeWhole(nodeTiming, pace.timing, 'status') }]
-}
-
-/** A report that is too large loses its checks, then its last running processes, labels and faults. */
-export function encodeStatusReport(value: StatusReport): Bytes {
-  const labels = value.labels.slice(0, labelsMax)
-  const flags = value.sharesFailures === true ? [{ tag: sharesFailuresTag, bytes: alloc(0) }] : []
-  if (value.isAlone === true) flags.push({ tag: isAloneTag, bytes: alloc(0) })
-  if (value.hasInvite !== undefined)
-    flags.push({ tag: hasInviteTag, bytes: Uint8Array.of(value.hasInvite ? 1 : 0) })
-  if (value.recordsErrors !== undefined)
-    flags.push({ tag: recordsErrorsTag, bytes: Uint8Array.of(value.recordsErrors ? 1 : 0) })
-  if (value.hasStopped !== undefined)
-    flags.push({ tag: hasStoppedTag, bytes: Uint8Array.of(value.hasStopped ? 1 : 0) })
-  if (value.clockMs !== undefined)
-    flags.push({ tag: clockTag, bytes: encodeWhole(uint, value.clockMs, 'status') })
-  if (value.listenedMs !== undefined)
-    flags.push({ tag: listenedTag, bytes: encodeWhole(uint, value.listenedMs, 'status') })
-  if (value.version !== undefined) flags.push({ tag: versionTag, bytes: fromText(value.version) })
-  if (value.variables !== undefined)
-    flags.push({ tag: variablesTag, bytes: encodeWhole(variables, value.variables, 'status') })
-  if (value.processes !== undefined)
-    flags.push({
-      tag: processesTag,
-      bytes: encodeWhole(sharedProcesses, value.processes, 'status')
-    })
-  if (value.responsibility !== undefined)
-    flags.push({ tag: responsibilityTag, bytes: encodeWhole(u8, value.responsibility, 'status') })
-  // The causes of an outage and of broken checks are only shown, so they must not displace a field that other nodes act on.
-  const {
-    outage,
-    brokenChecks,
-    peerTest,
-    missingCopy,
-    diagnosis: details,
-    ...faults
-  }: NodeFaults = value.faults ?? {}
-  flags.push(...faultNames.flatMap((name) => encodeFault(name, (faults as NodeFaults)[name])))
-  if (value.group !== undefined)
-    flags.push({ tag: groupTag, bytes: encodeWhole(nodeGroup, value.group, 'status') })
-  if (value.pace !== undefined)
-    flags.push({ tag: paceTag, bytes: encodeWhole(nodePace, value.pace, 'status') })
-  flags.splice(extensionsMax)
-  const fits = (field: Ext): boolean =>
-    flags.length < extensionsMax &&
-    encodeWhole(report, { ...value, labels, ext: [...flags, field] }, 'status').byteLength <=
-      statusBodyBytesMax
-  const optional = [
-    encodeFault('outage', outage),
-    brokenCheckFields(brokenChecks),
-    encodeFault('peerTest', peerTest),
-    encodeFault('diagnosis', details),
-    routeNameFields(value),
-    observationFields(value),
-    [...runningFields(value)],
-    checksFields(value),
-    // Without these, a reader gets the same kinds from the texts. So they displace nothing.
-    encodeKinds(value).map((bytes) => ({ tag: kindsTag, bytes })),
-    timingFields(value),
-    pauseFields(value),
-    encodeFault('missingCopy', missingCopy)
-  ]
-  for (const choices of optional) {
-    const field = choices.find(fits)
-    if (field !== undefined) flags.push(field)
-  }
-  for (;;) {
-    const bytes = encodeWhole(report, { ...value, labels, ext: flags }, 'status')
-    if (bytes.byteLength <= statusBodyBytesMax || (labels.pop() ?? flags.pop()) === undefined)
-      return bytes
-  }
-}
-
-/** Throws `NOT_CANONICAL`, `OVER_LIMIT` or `UNSUPPORTED`. Ignores unknown extensions. */
-export function decodeStatusReport(bytes: Bytes): StatusReport {
-  const options = { what: 'status', bytesMax: statusBodyBytesMax }
-  const { ext: extensions, ...value } = decodeWhole(report, bytes, options)
-  const isSharing = extensions.some(({ tag }) => tag === sharesFailuresTag)
-  const invite = extensions.find(({ tag }) => tag === hasInviteTag)
-  const version = extensions.find(({ tag }) => tag === versionTag)
-  const kinds = extensions.find(({ tag }) => tag === kindsTag)?.bytes
-  const { faults, ...known } = withKinds(value.reason, decodeFaults(extensions), kinds)
-  const read = <T>(tag: number, codec: Codec<T>): T | null => {
-    const field = extensions.find((other) => other.tag === tag)
-    return field === undefined ? null : orNull(() => decodeWhole(codec, field.bytes, options))
-  }
-  const applied = read(variablesTag, variables)
-  const responsibility = read(responsibilityTag, u8)
-  const group = read(groupTag, nodeGroup)
-  const stopped = extensions.find(({ tag }) => tag === hasStoppedTag)
-  const recordsErrors = read(recordsErrorsTag, u8)
-  const clockMs = read(clockTag, uint)
-  const processes = read(processesTag, sharedProcesses)
-  const listenedMs = read(listenedTag, uint)
-  const running = read(runningProcessesTag, runningProcesses)
-  const checks = read(checksTag, processChecks)
-  const names = read(routeNamesTag, routeNames)
-  const seen = read(observationTag, observation)
-  const pause = read(pauseTag, nodePause)
-  const [pace, timing] = [read(paceTag, nodePace), read(timingTag, nodeTiming)]
+function field<T>(tag: number, codec: Codec<T>, shorten?: (value: T) => readonly T[]): Field<T> {
   return {
-    ...value,
-    ...known,
-    ...(running && { runningProcesses: running }),
-    ...(pace && { pace: { ...pace, ...(timing && { timing }) } }),
-    ...(pause && { pause }),
-    ...(seen && { observation: seen }),
-    ...(checks && { checks }),
-    ...(names && { routeNames: names }),
-    ...(responsibility !== null && { responsibility }),
-    ...(group && { group }),
-    ...(typeof listenedMs === 'number' && { listenedMs }),
-    ...(processes && { processes }),
-    ...(stopped && { hasStopped: stopped.bytes[0] === 1 }),
-    ...(typeof clockMs === 'number' && { clockMs }),
-    ...(faults && { faults }),
-    ...(applied && { variables: applied }),
-    ...(version && { version: String.fromCodePoint(...version.bytes.subarray(0, 32)) }),
-    ...(recordsErrors !== null && { recordsErrors: recordsErrors === 1 }),
-    ...(isSharing && { sharesFailures: true }),
-    ...(extensions.some(({ tag }) => tag === isAloneTag) && { isAlone: true }),
-    ...(invite && { hasInvite: invite.bytes[0] === 1 })
+    tag,
+    encode: (value) => encodeWhole(codec, value, 'status'),
+    decode: (bytes) => decodeWhole(codec, bytes, decodeOptions),
+    ...(shorten && { shorten })
+  }
+}
+
+/** A field without content, which is sent only if it is true. */
+function flag(tag: number): Field<boolean> {
+  return { tag, encode: () => new Uint8Array(), decode: () => true }
+}
+
+/** A list that is shortened on writing. */
+function firstOf<T>(max: number, item: Codec<T>): Codec<readonly T[]> {
+  const list = inOrder(max, item)
+  return { ...list, write: (writer, values) => list.write(writer, values.slice(0, max)) }
+}
+
+/** The list without its last entry, without its last two, and so on to the empty list. */
+function shorterLists<T>(list: readonly T[]): readonly (readonly T[])[] {
+  return list.map((_, index) => list.slice(0, -index - 1))
+}
+
+const version: Field<string> = {
+  tag: 131,
+  encode: fromText,
+  decode: (bytes) => String.fromCodePoint(...bytes.subarray(0, 32))
+}
+const stateOnly = struct({ state: clipped(16) })
+const awaitedMembers = inOrder(awaitedMembersMax, struct({ key: clipped(8), state: clipped(16) }))
+
+const processFault = struct({
+  name: clipped(32),
+  state: clipped(16),
+  dueMs: opt(uint),
+  exit: clipped(40)
+})
+
+const runningProcess = struct({
+  name: clipped(32),
+  release: clipped(8),
+  state: clipped(16),
+  count: uint,
+  sinceMs: opt(uint)
+})
+const runningProcesses = struct({
+  entries: inOrder(runningProcessesMax, runningProcess),
+  omitted: uint
+})
+
+function firstProcesses({ entries, omitted }: Infer<typeof runningProcesses>, count: number) {
+  const kept = entries.slice(0, count)
+  return { entries: kept, omitted: omitted + entries.length - kept.length }
+}
+
+const brokenCheck = struct({
+  kind: clipped(16),
+  names: firstOf(16, clipped(64)),
+  cause: clipped(128)
+})
+
+const routeChange = struct({
+  measure: clipped(16),
+  old: opt(uint),
+  new: uint,
+  others: uint,
+  alias: u32
+})
+
+const diagnosis = struct({
+  worksAgain: bool,
+  isUnblamed: bool,
+  shared: opt(struct({ release: clipped(52), isOngoing: bool, awaitsVerdict: bool })),
+  risenRoute: opt(routeChange),
+  compared: opt(struct({ release: clipped(8), isInDoubt: bool, route: opt(routeChange) }))
+})
+
+/** An entry named `faults.NAME` must have the type of that field of `NodeFaults`, which describes it. */
+type FieldTable = Readonly<Record<string, Field<unknown>>> & {
+  readonly [Name in keyof NodeFaults as `faults.${Name}`]: Field<NonNullable<NodeFaults[Name]>>
+}
+
+/**
+ * What other nodes act on, and then what decides the result of a command. These get their room first, so
+ * there must be at most `extensionsMax`. Every table lists the most important field first.
+ */
+export const essentialFields = {
+  /** Whether this is its last report before an orderly stop. Libraries omit it. */
+  hasStopped: field(133, bool),
+  'faults.turn': field(241, struct({ release: clipped(52), step: clipped(16), forMs: uint })),
+  'faults.finding': field(173, struct({ state: clipped(16), text: clipped(160) }), (all) => [
+    { ...all, text: '' }
+  ]),
+  /** Absent unless a process of its release runs on one server only. */
+  processes: field(153, sharedProcesses),
+  'faults.errors': field(
+    140,
+    struct({ outcome: clipped(16), count: uint, requests: uint, spanMs: uint, usualPpm: opt(uint) })
+  ),
+  'faults.app': field(142, struct({ health: clipped(16), forMs: uint })),
+  /** How much depends on its app, from 0 to 100. Libraries omit it. */
+  responsibility: field(170, u8),
+  /** The node's version of Upswell. */
+  version,
+  /** Absent without `handover.maxUnavailable`. */
+  group: field(172, struct({ id: clipped(16), members: uint, maxUnavailable: uint })),
+  /** Whether no other member is among its peers. */
+  isAlone: flag(132),
+  'faults.regression': field(
+    144,
+    struct({ state: clipped(16), attempt: uint, finding: clipped(96) }),
+    (all) => [{ ...all, finding: '' }]
+  ),
+  'faults.unexplained': field(179, struct({ release: clipped(52) })),
+  /** Absent if its channel has no variables. `changes` are the first eight bytes of their ids. */
+  variables: field(
+    146,
+    struct({ state: clipped(16), changes: inOrder(reportedChangesMax, fixed(8)) })
+  ),
+  'faults.variables': field(145, stateOnly),
+  'faults.processes': field(154, firstOf(3, processFault), (all) => [
+    all.map((one) => ({ ...one, exit: '' }))
+  ])
+} satisfies FieldTable
+
+/** Problems and warnings for people. These get their room before the node's labels. */
+const usefulFields = {
+  'faults.canary': field(171, struct({ forMs: uint, members: awaitedMembers })),
+  'faults.waiting': field(
+    152,
+    struct({ cause: clipped(16), forMs: uint, members: awaitedMembers })
+  ),
+  'faults.disk': field(141, struct({ code: clipped(32), freeBytes: opt(uint) })),
+  'faults.command': field(174, struct({ release: clipped(52), state: clipped(16), forMs: uint })),
+  'faults.plannedSwitch': field(237, struct({ release: clipped(52), state: clipped(16) })),
+  'faults.behind': field(143, struct({ forMs: uint })),
+  'faults.parts': field(
+    148,
+    firstOf(4, struct({ part: clipped(16), number: uint, code: clipped(24) }))
+  ),
+  /** Whether a reusable invite file is on its machine. Sent only where its name is. */
+  hasInvite: field(130, bool),
+  /** Whether it answers its signers' requests for its failures. */
+  sharesFailures: flag(129),
+  /** Whether a program that embeds the library records `errors`. */
+  recordsErrors: field(191, bool),
+  /** Its system clock at the time of signing. Libraries omit it. */
+  clockMs: field(149, uint),
+  /** For how long it has run with other members as peers. Libraries omit it. */
+  listenedMs: field(156, uint),
+  pace: field(160, nodePace)
+} satisfies FieldTable
+
+/** Details, which get only the room that the labels leave. */
+const detailFields = {
+  'faults.outage': field(189, struct({ release: clipped(52), error: clipped(64) })),
+  'faults.brokenChecks': field(197, firstOf(4, brokenCheck), (all) =>
+    shorterLists(all).slice(0, -1)
+  ),
+  'faults.peerTest': field(213, stateOnly),
+  'faults.diagnosis': field(220, diagnosis),
+  /** What the aliases of routes stand for. Sent only with the node's name, in a private network. */
+  routeNames: field(221, firstOf(2, struct({ alias: u32, name: clipped(128) }))),
+  /** Present during a rollout or a fault. A change in it alone causes no new record. */
+  observation: field(
+    222,
+    struct({
+      result: clipped(16),
+      forMs: uint,
+      ageMs: uint,
+      runningMs: opt(uint),
+      variablesMs: opt(uint)
+    })
+  ),
+  /** Absent if no worker or scheduled job runs. */
+  runningProcesses: field(180, runningProcesses, (all) =>
+    shorterLists(all.entries).map(({ length }) => firstProcesses(all, length))
+  ),
+  /** What has judged each process of the running release. Libraries omit it. */
+  checks: field(175, processChecks),
+  /** Without it, a reader derives the same kinds from the texts. */
+  kinds: field(214, sentKinds),
+  timing: field(215, nodeTiming),
+  pause: field(216, nodePause),
+  'faults.missingCopy': field(198, struct({ cause: clipped(16) }))
+} satisfies FieldTable
+
+export const statusFields = { ...essentialFields, ...usefulFields, ...detailFields }
+
+type Fields = typeof statusFields
+type FieldValues = {
+  readonly [Name in keyof Fields]?: ReturnType<Fields[Name]['decode']> | undefined
+}
+type Body = Infer<typeof body>
+
+export interface StatusReport
+  extends
+    Omit<Body, 'ext' | 'reason'>,
+    Omit<FieldValues, `faults.${string}` | 'kinds' | 'pace' | 'timing'> {
+  readonly reason: StatusReason | null
+  /** It changes all the time, so a change in it alone causes no new record. Libraries omit it. */
+  readonly pace?: NodePace | undefined
+  /** Absent if it has none. */
+  readonly faults?: NodeFaults | undefined
+}
+
+const faultPrefix = 'faults.'
+
+/** The values of a report's optional fields, by their names in the tables. */
+function fieldValues(report: StatusReport): Readonly<Record<string, unknown>> {
+  const { faults = {}, checks, runningProcesses: running } = report
+  const sent: FieldValues = {
+    ...report,
+    isAlone: report.isAlone || undefined,
+    sharesFailures: report.sharesFailures || undefined,
+    checks: checks?.length ? checks : undefined,
+    runningProcesses: running && firstProcesses(running, runningProcessesMax),
+    kinds: kindsOf(report),
+    timing: report.pace?.timing
+  }
+  const named = Object.entries(faults).map(([name, fault]) => [faultPrefix + name, fault] as const)
+  return { ...sent, ...Object.fromEntries(named) }
+}
+
+/**
+ * Never fails for lack of room. If a report is too large, the essential fields get their shortest forms
+ * first. The remaining room then goes to each part in the order of importance.
+ */
+export function encodeStatusReport(report: StatusReport): Bytes {
+  const values = fieldValues(report)
+  /** For each field that the report has, its forms from the longest to the shortest. */
+  const formsIn = (table: Readonly<Record<string, Field<unknown>>>): Ext[][] =>
+    Object.entries(table).flatMap(([name, one]) => {
+      if (values[name] === undefined) return []
+      const forms = [values[name], ...(one.shorten?.(values[name]) ?? [])]
+      return [forms.map((form) => ({ tag: one.tag, bytes: one.encode(form) }))]
+    })
+  const [essential, useful, details] = [
+    formsIn(essentialFields),
+    formsIn(usefulFields),
+    formsIn(detailFields)
+  ]
+  const labels = report.labels.slice(0, labelsMax)
+  const longest = [...essential, ...useful, ...details].flatMap(([first]) => first ?? [])
+  const whole = encodeIfFits({ ...report, labels, ext: longest.slice(0, extensionsMax) })
+  if (whole !== null) return whole
+
+  const untold = report.reason && { ...report.reason, text: '' }
+  let kept: Body = { ...report, reason: untold, labels: [], rates: null, ext: [] }
+  const keepFirstThatFits = (changes: readonly Partial<Body>[]): void => {
+    kept = { ...kept, ...changes.find((change) => encodeIfFits({ ...kept, ...change }) !== null) }
+  }
+  const keepField = (forms: readonly Ext[]): void =>
+    keepFirstThatFits(
+      forms.map((form) => ({ ext: [...kept.ext.filter(({ tag }) => tag !== form.tag), form] }))
+    )
+  for (const forms of essential) keepField(forms.slice(-1))
+  keepFirstThatFits([{ reason: report.reason }])
+  for (const forms of [...essential, ...useful]) keepField(forms)
+  keepFirstThatFits([{ rates: report.rates }])
+  keepFirstThatFits([labels, ...shorterLists(labels)].map((some) => ({ labels: some })))
+  for (const forms of details) keepField(forms)
+  return encodeWhole(body, kept, 'status')
+}
+
+function encodeIfFits(value: Body): Bytes | null {
+  const isOverLimit =
+    value.ext.length > extensionsMax ||
+    value.ext.some(({ bytes }) => bytes.byteLength > statusBodyBytesMax)
+  const bytes = isOverLimit ? null : encodeWhole(body, value, 'status')
+  return bytes !== null && bytes.byteLength <= statusBodyBytesMax ? bytes : null
+}
+
+/** Throws `NOT_CANONICAL`, `OVER_LIMIT` or `UNSUPPORTED`. Skips a field that is unknown or cannot be read. */
+export function decodeStatusReport(bytes: Bytes): StatusReport {
+  const { ext: extensions, ...always } = decodeWhole(body, bytes, decodeOptions)
+  const values: Record<string, unknown> = {}
+  const faults: Record<string, unknown> = {}
+  for (const [name, one] of Object.entries<Field<unknown>>(statusFields)) {
+    const sent = extensions.find(({ tag }) => tag === one.tag)
+    const value = sent ? orNull(() => one.decode(sent.bytes)) : null
+    if (value === null) continue
+    if (name.startsWith(faultPrefix)) faults[name.slice(faultPrefix.length)] = value
+    else values[name] = value
+  }
+  const { kinds, pace, timing, ...others }: FieldValues = values
+  return {
+    ...always,
+    ...others,
+    ...withKinds(always.reason, Object.keys(faults).length > 0 ? faults : null, kinds),
+    ...(pace && { pace: { ...pace, ...(timing && { timing }) } })
   }
 }

@@ -121,7 +121,9 @@ export interface Ext {
 /** The size limit of one extension. */
 export const partBytes = 1_024
 
-const extensions = list<Ext>(16, {
+export const extensionsMax = 16
+
+const extensions = list<Ext>(extensionsMax, {
   write(writer, { tag, bytes }) {
     u8.write(writer, tag)
     blob(partBytes).write(writer, bytes)

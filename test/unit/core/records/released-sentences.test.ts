@@ -1,9 +1,6 @@
 // Pins the words that released programs write and read. A failure here means a break of compatibility.
 import test from 'brittle'
 import { journalLog } from '../../../../lib/cli/node/views/terminal-log.ts'
-import { encodeWhole, struct } from '../../../../lib/core/records/codec/codec.ts'
-import { opt } from '../../../../lib/core/records/codec/collections.ts'
-import { text as textOf } from '../../../../lib/core/records/codec/primitives.ts'
 import * as released from '../../../../lib/core/records/released-sentences.ts'
 import { withKinds } from '../../../../lib/core/records/status-kinds.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
@@ -104,16 +101,18 @@ test('a status without room for the kinds is read alike', (t) => {
 })
 
 test('a kind of a later version, or a damaged extension, falls back on the sentence', (t) => {
-  const word = textOf(24)
-  const format = struct({
-    reason: opt(struct({ kind: word, audience: word, findingKind: opt(word) })),
-    findingKind: opt(word)
-  })
-  const later = { kind: 'later', audience: 'signers', findingKind: 'later' }
-  const bytes = encodeWhole(format, { reason: later, findingKind: null }, 'status')
+  const later = {
+    reason: { kind: 'later', audience: 'signers', findingKind: 'later' },
+    findingKind: null
+  }
   const sent = statusReason('QUARANTINED', 'host fault: x', { kind: 'host-fault' })
-  t.alike(withKinds(sent, null, bytes).reason, { ...sent, audience: 'signers' })
-  t.alike(withKinds(sent, null, bytes.subarray(0, 3)).reason, sent)
+  t.alike(withKinds(sent, null, later).reason, { ...sent, audience: 'signers' })
+  const damaged = encodeStatusReport({
+    ...reportIn(situations['a rollback after a regression']),
+    reason: sent
+  })
+  damaged[Buffer.from(damaged).indexOf('host-fault') - 1] = 99
+  t.alike(decodeStatusReport(damaged).reason, sent)
 })
 
 test('a refusal to listen is read', (t) => {

@@ -56,7 +56,13 @@ function problemsOf(faults: NodeFaults, other?: object): readonly string[] {
   }
   const channel = { channel: 'stable', releases: [], rollout: null, inService: null }
   const nodes = [
-    { ...node, faults: node.faults ?? {}, group: undefined as never, variables: undefined as never }
+    {
+      ...node,
+      faults: node.faults ?? {},
+      checks: [],
+      group: undefined as never,
+      variables: undefined as never
+    }
   ]
   if (other) nodes.push({ ...nodes[0]!, key: 'other', faults: {}, ...other })
   return listProblems({ channels: [{ ...channel, nodes }] }).map(
