@@ -18,6 +18,7 @@ import {
   readSchema,
   type SchemaField
 } from '../../scripts/docs.ts'
+import { launcherCommands } from '../../lib/host/launcher/requests.ts'
 import { codeSpans, readSection, tableRows } from '../support/docs/tables.ts'
 
 const read = (path: string): string => readFileSync(path, 'utf8')
@@ -227,8 +228,5 @@ test('edges', (t) => {
 })
 
 test('launcher commands', (t) => {
-  const [, body = ''] =
-    /switch \(command\) \{(.*?)default:/s.exec(read('lib/host/launcher/launcher.ts')) ?? []
-  const commands = [...body.matchAll(/case '([\w-]+)'/g)].map(([, name = '']) => name)
-  compare(t, firstColumn(read('spec/node.md'), 'Command'), commands)
+  compare(t, firstColumn(read('spec/node.md'), 'Command'), Object.keys(launcherCommands))
 })

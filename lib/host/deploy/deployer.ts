@@ -358,8 +358,8 @@ export class Deployer extends Resource {
   async quit({ keep }: { readonly keep: boolean }): Promise<number | null> {
     const app = keep ? 'keep' : 'stop'
     const { pid, refused } = await this.#launcher().request('quit', { app })
-    if (typeof refused === 'string') throw new OtaError('HELD', refused)
-    return typeof pid === 'number' ? pid : null
+    if (refused !== undefined) throw new OtaError('HELD', refused)
+    return pid ?? null
   }
 
   /** Slots, ports, pids, traffic and lost requests, as the launcher knows them. */

@@ -5,9 +5,16 @@ import { launcherLineBytesMax } from '../../core/base/limits.ts'
 import type { SlotName } from '../../core/cutover/state.ts'
 import type { LauncherEvent, LauncherView, SlotView } from './types.ts'
 import { onLines, sendLine } from './json-lines.ts'
+import type { CommandFields, CommandName, CommandReply } from './requests.ts'
 import { socketPath } from './socket-path.ts'
 
 const requestTimeoutMs = 30_000
+
+/** The fields may be left out if the command requires none. */
+type RequestArguments<Name extends CommandName> =
+  object extends CommandFields<Name>
+    ? [fields?: CommandFields<Name>, extraMs?: number]
+    : [fields: CommandFields<Name>, extraMs?: number]
 
 /** An error response from the launcher. */
 export class LauncherRefusal extends Error {
@@ -91,17 +98,14 @@ export class LauncherClient {
       if (wasOpen) onLost()
     })
     onLines(socket, (value) => client.#onMessage(value, onEvent))
-    const view = await client.request('hello', { proto: [1, 1] })
-    // The launcher is our own program, and `hello` has checked its protocol version.
-    return { client, view: view as unknown as LauncherView }
+    return { client, view: await client.request('hello', { proto: [1, 1] }) }
   }
 
   /** Sends a request. Throws `LauncherRefusal`, or `TIMEOUT` after 30 s plus `extraMs`. */
-  async request(
-    command: string,
-    fields: object = {},
-    extraMs = 0
-  ): Promise<Record<string, unknown>> {
+  async request<Name extends CommandName>(
+    command: Name,
+    ...[fields, extraMs = 0]: RequestArguments<Name>
+  ): Promise<CommandReply<Name>> {
     const id = ++this.#lastId
     const request = { ...fields, id, do: command }
     // At a longer line, the launcher would close the connection.
@@ -121,14 +125,14 @@ export class LauncherClient {
       if (this.#closed) this.#fail()
       else sendLine(this.#socket, request)
     })
-    if (reply['ok'] === true) return reply
+    // Cast: the launcher is our own program, and `hello` has checked its protocol version.
+    if (reply['ok'] === true) return reply as CommandReply<Name>
     throw new LauncherRefusal(String(reply['error']), String(reply['errno']))
   }
 
   /** Slots, ports, pids, traffic and lost requests, as the launcher knows them. */
   async view(): Promise<LauncherView> {
-    // The launcher's responses are trusted.
-    return (await this.request('list')) as unknown as LauncherView
+    return await this.request('list')
   }
 
   /** Null if the slot is empty or the launcher is stopping. */
@@ -137,8 +141,8 @@ export class LauncherClient {
   }
 
   /** Sends a request without waiting. A lost launcher is reported through `onLost`. */
-  notify(command: string, fields: object = {}): void {
-    unlessRefused(this.request(command, fields)).catch(inBackground)
+  notify<Name extends CommandName>(command: Name, ...rest: RequestArguments<Name>): void {
+    unlessRefused(this.request(command, ...rest)).catch(inBackground)
   }
 
   async close(): Promise<void> {

@@ -30,16 +30,12 @@ import { Frontend } from './frontend.ts'
 import { describeKill, recordKill, type KillListener } from './kill-log.ts'
 import { LingeringPorts } from './lingering-ports.ts'
 import { Incarnation } from './incarnation.ts'
+import type { Listen } from './public-addresses.ts'
 import {
-  backlogOf,
-  parseRequestWait,
-  parseShutdownOptions,
-  parseSpawnOrder,
-  servingOf,
-  signalOf,
-  parseSlot,
-  parseSplit,
-  requireString
+  handleCommand,
+  launcherCommands,
+  type CommandHandlers,
+  type CommandReply
 } from './requests.ts'
 import { RouteMemory } from './measure/route-memory.ts'
 import { TimedOutputLog } from './output-times.ts'
@@ -126,7 +122,9 @@ export class Launcher {
         this.#slots[slot].failListening()
       }
     })
-    this.#server = new ControlServer((command, request) => this.#perform(command, request))
+    this.#server = new ControlServer((command, request) =>
+      handleCommand(this.#handlers, command, request)
+    )
     this.#selector = config.own
       ? new DaemonSelector({
           home: join(config.home, 'self'),
@@ -142,7 +140,7 @@ export class Launcher {
       apps: this.#saved,
       log,
       listen: async ({ listens }) => {
-        for (const request of listens) await this.#listen(request)
+        for (const request of listens) await this.#listen(launcherCommands.listen.parse(request))
       },
       start: async ({ order, ending }) => {
         this.#ending = ending
@@ -327,73 +325,39 @@ export class Launcher {
     return true
   }
 
-  async #perform(command: string, request: Record<string, unknown>): Promise<object> {
-    const { slot, restart } = request
-    switch (command) {
-      case 'hello':
-        this.#fallback.onHello()
-        this.#selector?.onHello()
-        return this.#view()
-      case 'fall-back':
-        void this.#fallback.start()
-        return {}
-      case 'list':
-        return this.#view()
-      case 'routes':
-        return this.#slots[parseSlot(slot)].meter.routes(Number(request['after'] ?? 0))
-      case 'assets':
-        this.#front.loadAssets(this.#config.home, this.#routes)
-        return {}
-      case 'confirm':
-        return { isOwn: this.#slots[parseSlot(slot)].ports.confirm() }
-      case 'listen':
-        return { addr: await this.#listen(request) }
-      case 'unlisten':
-        await this.#front.addresses.remove(requireString(request, 'name'))
-        return {}
-      case 'spawn':
-        await this.#startApp(parseSlot(slot), parseSpawnOrder(request['run']), restart === true)
-        return {}
-      case 'renew':
-        this.#renew(parseSlot(slot), parseSpawnOrder(request['run']))
-        return {}
-      case 'keep':
-        this.#slots[parseSlot(slot)].keep(restart === true)
-        this.#saveApp(parseSlot(slot))
-        return {}
-      case 'send':
-        return { sent: this.#send(parseSlot(slot), requireString(request, 'line')) }
-      case 'signal':
-        return { sent: this.#slots[parseSlot(slot)].signal(signalOf(request['sig'])) }
-      case 'route':
-        if (slot === null && 'wait' in request) await this.#pause(parseRequestWait(request['wait']))
-        else await this.#route(slot === null ? null : parseSlot(slot))
-        return {}
-      case 'split':
-        return { applied: this.#front.setSplit(parseSplit(request['split'])) }
-      case 'arm':
-        this.#arm(parseSlot(request['on']), parseSlot(request['to']))
-        return {}
-      case 'disarm':
-        this.#armed = null
-        return {}
-      case 'end':
-        this.#endSlot(parseSlot(slot), parseShutdownOptions(request), request['isUnused'] === true)
-        return {}
-      case 'manners':
-        this.#setEnding(parseShutdownOptions(request), slot)
-        return {}
-      case 'processes':
-        return this.#processes.perform(request)
-      case 'quit':
-        return this.#quit(request['app'] === 'keep')
-      default:
-        throw new Error(`unknown verb ${command}`)
-    }
+  readonly #handlers: CommandHandlers = {
+    hello: () => {
+      this.#fallback.onHello()
+      this.#selector?.onHello()
+      return this.#view()
+    },
+    list: () => this.#view(),
+    'fall-back': () => void this.#fallback.start(),
+    listen: async (listen) => ({ addr: await this.#listen(listen) }),
+    unlisten: async ({ name }) => await this.#front.addresses.remove(name),
+    route: async ({ slot, wait }) => await (wait ? this.#pause(wait) : this.#route(slot)),
+    split: ({ split }) => ({ applied: this.#front.setSplit(split) }),
+    routes: ({ slot, after }) => this.#slots[slot].meter.routes(after),
+    assets: () => this.#front.loadAssets(this.#config.home, this.#routes),
+    confirm: ({ slot }) => ({ isOwn: this.#slots[slot].ports.confirm() }),
+    spawn: async ({ slot, run, restart }) => await this.#startApp(slot, run, restart),
+    renew: ({ slot, run }) => this.#renew(slot, run),
+    keep: ({ slot, restart }) => {
+      this.#slots[slot].keep(restart)
+      this.#saveApp(slot)
+    },
+    send: ({ slot, line }) => ({ sent: this.#send(slot, line) }),
+    signal: ({ slot, sig }) => ({ sent: this.#slots[slot].signal(sig) }),
+    arm: ({ on, to }) => this.#arm(on, to),
+    disarm: () => void (this.#armed = null),
+    processes: (action) => this.#processes.perform(action),
+    manners: ({ slot, ...how }) => this.#setEnding(how, slot),
+    end: ({ slot, isUnused = false, ...how }) => this.#endSlot(slot, how, isUnused),
+    quit: ({ app }) => this.#quit(app === 'keep')
   }
 
   /** Replies first, because the daemon stops too. With `keep` the app keeps running. */
-  #quit(keep: boolean): object {
+  #quit(keep: boolean): CommandReply<'quit'> {
     const slots = Object.values(this.#slots).filter((slot) => !slot.isFree)
     const app = keep ? slots[0] : undefined
     const pid = app?.view()?.pid ?? null
@@ -406,14 +370,9 @@ export class Launcher {
     return { pid }
   }
 
-  async #listen(request: Record<string, unknown>): Promise<string> {
-    const address = requireString(request, 'addr')
-    refuse(listenViolation(policyOf(this.#config), address))
-    const backlog = backlogOf(request['backlog'])
-    const how = servingOf(request['how'])
-    const name = requireString(request, 'name')
-    const { waitMs } = request
-    return await this.#front.addresses.request({ name, addr: address, how, backlog, waitMs })
+  async #listen(listen: Listen): Promise<string> {
+    refuse(listenViolation(policyOf(this.#config), listen.addr))
+    return await this.#front.addresses.request(listen)
   }
 
   async #startApp(name: 'a' | 'b', order: SpawnOrder, restart: boolean): Promise<void> {
@@ -433,11 +392,11 @@ export class Launcher {
   }
 
   /** Applies to the processes that start from now on, and to the one in `slot`, if that is given. */
-  #setEnding(how: ShutdownOptions, slot: unknown): void {
+  #setEnding(how: ShutdownOptions, slot?: 'a' | 'b'): void {
     this.#ending = how
     if (slot === undefined) return
-    this.#slots[parseSlot(slot)].ending = how
-    this.#saveApp(parseSlot(slot))
+    this.#slots[slot].ending = how
+    this.#saveApp(slot)
   }
 
   #endSlot(name: 'a' | 'b', how: ShutdownOptions, isUnused: boolean): void {

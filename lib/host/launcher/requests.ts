@@ -1,14 +1,20 @@
-/** Validates requests from the daemon, which the launcher does not trust. */
+/**
+ * The commands of `run/launcher.sock`, each with the parser of its request and the type of its reply.
+ * The launcher does not trust the daemon, and loads no schema library. The daemon trusts the replies.
+ */
 import type { TrafficSplit } from '../../core/records/measurement.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import type { RequestWait } from './drain-timeouts.ts'
+import type { RoutePage } from './measure/route-counters.ts'
+import type { Listen } from './public-addresses.ts'
 import { stopSignals } from './types.ts'
 import type {
   ContainerOrder,
+  LauncherView,
   PassOptions,
   ProbedPorts,
+  ProcessesView,
   ProcessOrder,
-  ServingMode,
   SpawnOrder
 } from './types.ts'
 import { defaultPassOptions } from './start-process.ts'
@@ -23,7 +29,146 @@ export type Request = Readonly<Record<string, unknown>>
 const spareMax = 64
 const instancesMax = 64
 
-export function parseSlot(value: unknown): 'a' | 'b' {
+/** `parse` throws if a request is invalid. `reply` only carries a type. */
+interface Command<Fields, Reply> {
+  readonly parse: (request: Request) => Fields
+  readonly reply: Reply | undefined
+}
+
+function command<Fields, Reply = void>(
+  parse: (request: Request) => Fields,
+  reply?: Reply
+): Command<Fields, Reply> {
+  return { parse, reply }
+}
+
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the type is all that it gives
+const replies = <Reply>(): Reply | undefined => undefined
+const noFields = (): object => ({})
+
+/** A launcher outlives its daemon, so the names of these commands and of their fields must not change. */
+export const launcherCommands = {
+  /** Takes control. `ControlServer` reads the fields. */
+  hello: command(
+    (): { proto?: readonly [low: number, high: number] } => ({}),
+    replies<LauncherView>()
+  ),
+  list: command(noFields, replies<LauncherView>()),
+  /** Starts the installed release without a daemon. */
+  'fall-back': command(noFields),
+  /** Reserves a public address for the next `spawn`. The reply has port 0 resolved. */
+  listen: command(parseListen, replies<{ addr: string }>()),
+  unlisten: command((request) => ({ name: requireString(request, 'name') })),
+  /** With no slot, new connections wait. With `wait`, that begins only once long requests have ended. */
+  route: command(({ slot, wait }) => ({
+    slot: slot === null ? null : parseSlot(slot),
+    ...(slot === null && wait !== undefined && { wait: parseRequestWait(wait) })
+  })),
+  /** Divides the traffic between two versions. */
+  split: command(({ split }) => ({ split: parseSplit(split) }), replies<{ applied: boolean }>()),
+  /** Reads a page of the request counts by route. */
+  routes: command(
+    ({ slot, after }) => ({ slot: parseSlot(slot), after: Number(after ?? 0) }),
+    replies<RoutePage & { generation: number }>()
+  ),
+  /** Reads the index of front-end files again. */
+  assets: command(noFields),
+  /** Checks that no other program listens on a process's private ports. */
+  confirm: command(({ slot }) => ({ slot: parseSlot(slot) }), replies<{ isOwn: boolean }>()),
+  spawn: command(({ slot, run, restart }) => ({
+    slot: parseSlot(slot),
+    run: parseSpawnOrder(run),
+    restart: restart === true
+  })),
+  /** Replaces the order from which a running process would be restarted. */
+  renew: command(({ slot, run }) => ({ slot: parseSlot(slot), run: parseSpawnOrder(run) })),
+  /** Sets whether a process is restarted when it exits. */
+  keep: command(({ slot, restart }) => ({ slot: parseSlot(slot), restart: restart === true })),
+  /** Writes a line to the app's control stream. */
+  send: command(
+    (request) => ({ slot: parseSlot(request['slot']), line: requireString(request, 'line') }),
+    replies<{ sent: boolean }>()
+  ),
+  signal: command(
+    ({ slot, sig }) => ({ slot: parseSlot(slot), sig: signalOf(sig) }),
+    replies<{ sent: boolean }>()
+  ),
+  /** Has the launcher route to the slot `to` by itself if the process in `on` exits. */
+  arm: command(({ on, to }) => ({ on: parseSlot(on), to: parseSlot(to) })),
+  disarm: command(noFields),
+  processes: command(parseProcessAction, replies<ProcessesView>()),
+  /** Sets how the launcher stops the processes that start from now on, and the one in `slot`. */
+  manners: command((request): ShutdownOptions & { slot?: 'a' | 'b' | undefined } => ({
+    ...parseShutdownOptions(request),
+    ...('slot' in request && { slot: parseSlot(request['slot']) })
+  })),
+  /** Drains and stops a process. */
+  end: command((request): ShutdownOptions & { slot: 'a' | 'b'; isUnused?: boolean } => ({
+    slot: parseSlot(request['slot']),
+    ...parseShutdownOptions(request),
+    isUnused: request['isUnused'] === true
+  })),
+  /** Stops the launcher. With `keep` the app goes on running, or the reply says why it cannot. */
+  quit: command(
+    ({ app }): { app?: 'keep' | 'stop' } => ({ app: app === 'keep' ? app : 'stop' }),
+    replies<{ pid?: number | null; refused?: string }>()
+  )
+}
+
+type Commands = typeof launcherCommands
+export type CommandName = keyof Commands
+export type CommandFields<Name extends CommandName> = ReturnType<Commands[Name]['parse']>
+export type CommandReply<Name extends CommandName> = Exclude<Commands[Name]['reply'], undefined>
+export type CommandHandlers = {
+  readonly [Name in CommandName]: (
+    fields: CommandFields<Name>
+  ) => CommandReply<Name> | Promise<CommandReply<Name>>
+}
+
+/** Parses a request and passes it to its handler. Throws if it is invalid, or has no handler. */
+export async function handleCommand(
+  handlers: Partial<CommandHandlers>,
+  name: string,
+  request: Request
+): Promise<object> {
+  if (!Object.hasOwn(handlers, name)) throw new Error(`unknown verb ${name}`)
+  // Cast: a handler takes what the parser of the same name returns.
+  const handle = handlers[name as CommandName] as (fields: object) => Promise<object | undefined>
+  return (await handle(launcherCommands[name as CommandName].parse(request))) ?? {}
+}
+
+/** What the daemon can ask about the workers and scheduled jobs. */
+export type ProcessAction =
+  | { readonly action: 'list' | 'interrupt' }
+  | { readonly action: 'activate'; readonly slot: 'a' | 'b' }
+  | { readonly action: 'elect'; readonly names: readonly string[]; readonly forMs: number }
+  | { readonly action: 'run'; readonly name: string; readonly dueMs: number }
+  | { readonly action: 'stop-run'; readonly name: string }
+
+function parseProcessAction(request: Request): ProcessAction {
+  const { slot, names, forMs, dueMs } = request
+  const action = requireString(request, 'action')
+  if (action === 'list' || action === 'interrupt') return { action }
+  if (action === 'activate') return { action, slot: parseSlot(slot) }
+  if (action === 'elect') return { action, names: parseStrings(names), forMs: Number(forMs) }
+  if (action === 'run')
+    return { action, name: requireString(request, 'name'), dueMs: Number(dueMs) }
+  if (action === 'stop-run') return { action, name: requireString(request, 'name') }
+  throw new Error(`unknown action ${action}`)
+}
+
+function parseListen(request: Request): Listen {
+  const { how, backlog, waitMs } = request
+  return {
+    name: requireString(request, 'name'),
+    addr: requireString(request, 'addr'),
+    how: how === 'hold' || how === 'pass' ? how : 'relay',
+    backlog: parseCount(backlog) === null ? undefined : Math.min(Number(backlog), 65_535),
+    waitMs
+  }
+}
+
+function parseSlot(value: unknown): 'a' | 'b' {
   if (value !== 'a' && value !== 'b') throw new Error('no such slot')
   return value
 }
@@ -35,28 +180,18 @@ export function parseSplit(value: unknown): TrafficSplit | null {
   return { slot: parseSlot(slot), share, sticky: sticky === true }
 }
 
-export function requireString(request: Request, key: string): string {
+function requireString(request: Request, key: string): string {
   const value = request[key]
   if (typeof value !== 'string') throw new Error(`missing ${key}`)
   return value
 }
 
-export function servingOf(value: unknown): ServingMode {
-  return value === 'hold' || value === 'pass' ? value : 'relay'
-}
-
-/** The listen backlog; undefined selects the default. */
-export function backlogOf(value: unknown): number | undefined {
-  const isUsable = typeof value === 'number' && Number.isInteger(value) && value > 0
-  return isUsable ? Math.min(value, 65_535) : undefined
-}
-
-export function parseRequestWait(value: unknown): RequestWait {
+function parseRequestWait(value: unknown): RequestWait {
   const { forMs, stallMaxMs } = fieldsOf(value, 'wait')
   return { forMs: parseCount(forMs) ?? 0, stallMaxMs: parseCount(stallMaxMs) ?? 0 }
 }
 
-export function signalOf(value: unknown): NodeJS.Signals {
+function signalOf(value: unknown): NodeJS.Signals {
   const signals = [...stopSignals, 'SIGKILL'] as const
   const found = signals.find((name) => name === value)
   if (found === undefined) throw new Error('no such signal')
@@ -207,6 +342,6 @@ export function fieldsOf(value: unknown, label: string): Request {
   return Object.fromEntries(Object.entries(value))
 }
 
-export function parseStrings(value: unknown): readonly string[] {
+function parseStrings(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.map(String) : []
 }

@@ -12,7 +12,7 @@ import type {
   TrafficSplit
 } from '../../../core/records/measurement.ts'
 import type { MetricsEndpoint } from '../../../core/records/ota-json/types.ts'
-import type { RoutePage } from '../../launcher/measure/route-counters.ts'
+import type { CommandReply } from '../../launcher/requests.ts'
 import type { LauncherView, ProcessesView, SlotRequests, SlotView } from '../../launcher/types.ts'
 import { type LauncherClient, unlessRefused } from '../../launcher/launcher-client.ts'
 import { listPids, readStat, readStatus } from '../../system/proc.ts'
@@ -113,7 +113,7 @@ export class AppMeasurements implements TrafficPort {
 
   async split(split: TrafficSplit | null): Promise<boolean> {
     const reply = await unlessRefused(this.#deps.launcher().request('split', { split }))
-    return reply?.['applied'] === true
+    return reply?.applied === true
   }
 
   /** If workers have printed more errors than the main process, this is the last of theirs. */
@@ -217,13 +217,13 @@ export class AppMeasurements implements TrafficPort {
   async #routes(slot: 'a' | 'b', generation: number | undefined): Promise<RouteTotals | null> {
     const routes: (readonly [string, RouteCounts])[] = []
     for (let after: number | null = 0; after !== null;) {
-      const reply = await unlessRefused(this.#deps.launcher().request('routes', { slot, after }))
+      const reply: CommandReply<'routes'> | null = await unlessRefused(
+        this.#deps.launcher().request('routes', { slot, after })
+      )
       if (reply === null) return null
-      if (reply['generation'] !== generation) return {}
-      // The launcher's responses are trusted.
-      const page = reply as unknown as RoutePage
-      routes.push(...page.routes)
-      after = page.next
+      if (reply.generation !== generation) return {}
+      routes.push(...reply.routes)
+      after = reply.next
     }
     return Object.fromEntries(routes)
   }
@@ -292,8 +292,7 @@ export class AppMeasurements implements TrafficPort {
     const reply = await unlessRefused(
       this.#deps.launcher().request('processes', { action: 'list' })
     )
-    // The launcher's responses are trusted.
-    return (reply as unknown as ProcessesView | null)?.instances ?? []
+    return reply?.instances ?? []
   }
 
   #metricsOf(release: string): AppMeasurement['metrics'] {

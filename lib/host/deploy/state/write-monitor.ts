@@ -18,7 +18,6 @@ import {
 } from '../../../core/records/ota-json/own-files.ts'
 import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
 import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
-import type { ProcessesView } from '../../launcher/types.ts'
 import { installationOf, type HomeContext } from '../spec/installation.ts'
 import { selectedProcesses } from '../spec/processes.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
@@ -203,8 +202,7 @@ export class WriteMonitor {
     const workers = selectedProcesses(spec).filter(({ schedule }) => schedule === null)
     if (workers.length === 0) return processes
     const reply = await unlessRefused(launcher().request('processes', { action: 'list' }))
-    // The launcher's responses are trusted.
-    const instances = (reply as ProcessesView | null)?.instances ?? []
+    const instances = reply?.instances ?? []
     for (const { name } of workers) {
       const isOwn = (_: string, pid: number): boolean =>
         instances.some((one) => one.name === name && one.pid === pid)

@@ -105,8 +105,7 @@ export class AppControl {
   }
 
   async #send(slot: SlotName, line: string): Promise<boolean> {
-    const reply = await this.#client.request('send', { slot, line })
-    return reply['sent'] === true
+    return (await this.#client.request('send', { slot, line })).sent
   }
 }
 

@@ -40,8 +40,7 @@ export class Listeners {
     for (const { name, address, proxyProtocol } of spec.listen) {
       // Without `waitMs`, a launcher of 0.34.0 queues a request for only ten seconds.
       const request = { name, addr: address, how, waitMs: queueMaxMs }
-      const answer = await this.#client.request('listen', request)
-      const bound = String(answer['addr'])
+      const { addr: bound } = await this.#client.request('listen', request)
       this.#addresses.set(`${name}=${address}`, bound)
       this.#log('listening', { name, address: bound })
       const host = bound.slice(0, bound.lastIndexOf(':'))
@@ -56,7 +55,7 @@ export class Listeners {
 
   /** Whether no other program has taken a private port. */
   async isOwn(slot: SlotName): Promise<boolean> {
-    return (await unlessRefused(this.#client.request('confirm', { slot })))?.['isOwn'] !== false
+    return (await unlessRefused(this.#client.request('confirm', { slot })))?.isOwn !== false
   }
 
   /** To be called once a process listens on its private `ports`. */

@@ -3,6 +3,7 @@ import { noop } from '../../../core/base/noop.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
+import type { ProcessAction } from '../../launcher/requests.ts'
 import type { ProcessesView, ProcessExit, ProcessView } from '../../launcher/types.ts'
 import { ProcessHealth, type ProcessHealthDeps } from '../health/process-health.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
@@ -51,34 +52,34 @@ export class ProcessMonitor {
 
   /** Lets these processes run here for `forMs`, of those that run on one server only. */
   async elect(names: readonly string[], forMs: number): Promise<void> {
-    await this.#ask('elect', { names, forMs })
+    await this.#ask({ action: 'elect', names, forMs })
   }
 
   /** The view then has the run, unless the release is being replaced or an earlier run goes on. */
   async run(name: string, dueMs: number): Promise<void> {
-    await this.#ask('run', { name, dueMs })
+    await this.#ask({ action: 'run', name, dueMs })
   }
 
   /** The releases from whose folders something runs. */
   async releasesInUse(): Promise<readonly string[]> {
-    await this.#ask('list')
+    await this.#ask({ action: 'list' })
     return this.view.instances.filter(isAlive).map(({ release }) => release)
   }
 
   /** Resolves once no process of a replaced version can write to the state. */
   async stopReplaced(): Promise<void> {
-    await this.#ask('interrupt')
+    await this.#ask({ action: 'interrupt' })
     await this.untilGone(({ slot }) => slot === null)
   }
 
   /** Stops the runs of a scheduled process, and updates `view`. */
   async stopRuns(name: string): Promise<void> {
-    await this.#ask('stop-run', { name })
+    await this.#ask({ action: 'stop-run', name })
   }
 
   /** Whether every process of a replaced version has exited, or does so within `timeMs`. */
   async awaitReplaced(timeMs: number): Promise<boolean> {
-    await this.#ask('list')
+    await this.#ask({ action: 'list' })
     return await this.untilGone(({ slot }) => slot === null, timeMs)
   }
 
@@ -90,7 +91,7 @@ export class ProcessMonitor {
       const waitMs = Math.min(stoppingPollMs, endMs - clock.steadyMs())
       if (waitMs <= 0) return false
       await new Promise<void>((resolve) => void clock.after(waitMs, resolve))
-      await this.#ask('list')
+      await this.#ask({ action: 'list' })
     }
     return !this.#isClosed
   }
@@ -113,7 +114,7 @@ export class ProcessMonitor {
     const isNeeded = (): boolean =>
       (this.spec?.processes ?? this.spec?.selected) !== undefined ||
       this.view.instances.some(isAlive)
-    if (isFirst || isNeeded()) await this.#ask('list')
+    if (isFirst || isNeeded()) await this.#ask({ action: 'list' })
     else if (!this.#isClosed) this.health.judge()
     if (!this.#isClosed) await this.onPoll()
     if (this.#isClosed) return
@@ -124,13 +125,10 @@ export class ProcessMonitor {
     this.#cancel = clock.after(delayMs, () => void this.#poll().catch(inBackground))
   }
 
-  async #ask(action: string, fields: object = {}): Promise<void> {
-    const reply = await unlessRefused(
-      this.#deps.launcher().request('processes', { action, ...fields })
-    )
+  async #ask(action: ProcessAction): Promise<void> {
+    const reply = await unlessRefused(this.#deps.launcher().request('processes', action))
     if (reply === null || this.#isClosed) return
-    // The launcher's responses are trusted.
-    const { active, elected, instances } = reply as unknown as ProcessesView
+    const { active, elected, instances } = reply
     const before = this.view.instances
     this.view = { active, elected, instances: this.health.observe(instances, this.spec) }
     this.health.judge()

@@ -1,4 +1,4 @@
-import { parseSlot, parseStrings, requireString, type Request } from '../requests.ts'
+import type { ProcessAction } from '../requests.ts'
 import type {
   ProcessesView,
   ProcessOrder,
@@ -82,14 +82,12 @@ export class ProcessSet {
   }
 
   /** Answers the daemon's `processes` requests with the resulting view. */
-  perform(request: Request): ProcessesView {
-    const action = requireString(request, 'action')
-    if (action === 'activate') this.activate(parseSlot(request['slot']))
-    else if (action === 'elect') this.#elect(parseStrings(request['names']), request['forMs'])
-    else if (action === 'run') this.#run(requireString(request, 'name'), Number(request['dueMs']))
-    else if (action === 'stop-run') this.#stopRuns(requireString(request, 'name'))
-    else if (action === 'interrupt') this.#interrupt()
-    else if (action !== 'list') throw new Error(`unknown action ${action}`)
+  perform(request: ProcessAction): ProcessesView {
+    if (request.action === 'activate') this.activate(request.slot)
+    else if (request.action === 'elect') this.#elect(request.names, request.forMs)
+    else if (request.action === 'run') this.#run(request.name, request.dueMs)
+    else if (request.action === 'stop-run') this.#stopRuns(request.name)
+    else if (request.action === 'interrupt') this.#interrupt()
     return this.view()
   }
 
@@ -136,9 +134,9 @@ export class ProcessSet {
   }
 
   /** The election expires, because other servers take over from a daemon that has gone silent. */
-  #elect(names: readonly string[], forMs: unknown): void {
+  #elect(names: readonly string[], forMs: number): void {
     clearTimeout(this.#expiry)
-    if (names.length > 0) this.#expiry = setTimeout(() => this.#elect([], 0), Number(forMs)).unref()
+    if (names.length > 0) this.#expiry = setTimeout(() => this.#elect([], 0), forMs).unref()
     this.#elected = names
     this.#reconcile()
   }

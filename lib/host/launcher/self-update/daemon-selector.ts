@@ -3,10 +3,11 @@ import { mkdirSync } from 'node:fs'
 import { join, dirname } from 'node:path'
 import { createHash } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
+import { noop } from '../../../core/base/noop.ts'
 import { isCrashLoop, recordExit } from '../../../core/cutover/restart-backoff.ts'
 import type { Log } from '../../../core/base/ports.ts'
 import type { LauncherView, PackagedDaemon, SlotView } from '../types.ts'
-import { parseSpawnOrder, parseSlot } from '../requests.ts'
+import { handleCommand, type CommandHandlers } from '../requests.ts'
 import { runningNode } from '../running-node.ts'
 import { ControlServer } from '../control-server.ts'
 import { socketPath } from '../socket-path.ts'
@@ -58,7 +59,9 @@ export class DaemonSelector {
 
   constructor(deps: DaemonSelectorDeps) {
     this.#deps = deps
-    this.#server = new ControlServer((command, request) => this.#perform(command, request))
+    this.#server = new ControlServer((command, request) =>
+      handleCommand(this.#handlers, command, request)
+    )
   }
 
   /** Selects the first daemon and opens the control socket. */
@@ -151,27 +154,17 @@ export class DaemonSelector {
     if (this.#next !== null && !this.#deps.isBusy()) this.#deps.exchange()
   }
 
-  #perform(command: string, request: Record<string, unknown>): object {
-    switch (command) {
-      case 'hello':
-      case 'list':
-        return this.#view()
-      case 'spawn':
-        this.#spawn(parseSlot(request['slot']), parseSpawnOrder(request['run']))
-        return {}
-      case 'end':
-        this.#end(parseSlot(request['slot']))
-        return {}
-      // A daemon has no addresses or control stream, and is always restarted.
-      case 'keep':
-      case 'route':
-      case 'arm':
-      case 'disarm':
-      case 'manners':
-        return {}
-      default:
-        throw new Error(`unsupported command for a daemon: ${command}`)
-    }
+  readonly #handlers: Partial<CommandHandlers> = {
+    hello: () => this.#view(),
+    list: () => this.#view(),
+    spawn: ({ slot, run }) => this.#spawn(slot, run),
+    end: ({ slot }) => this.#end(slot),
+    // A daemon has no addresses or control stream, and is always restarted.
+    keep: noop,
+    route: noop,
+    arm: noop,
+    disarm: noop,
+    manners: noop
   }
 
   #spawn(

@@ -11,6 +11,7 @@ import { assetFolder } from '../../../../lib/host/launcher/asset-index.ts'
 import { Assets } from '../../../../lib/host/launcher/hold/assets.ts'
 import { HoldProxy } from '../../../../lib/host/launcher/hold/proxy.ts'
 import { hashOf } from '../../../../lib/host/launcher/measure/route-table.ts'
+import type { LauncherClient } from '../../../../lib/host/launcher/launcher-client.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import { disk, writeTree } from '../../../support/core/artifact/trees.ts'
 import { listen, RawClient } from '../../../support/host/proxies.ts'
@@ -39,7 +40,10 @@ async function openNode(t: TestContext) {
   const openStore = (): AssetStore => {
     const clock = { ...realClock(), wallMs: () => state.nowMs }
     const deps = { clock, disk, log: noop, home: trees.home, trees: trees.files.trees }
-    const store = new AssetStore({ ...deps, launcher: () => ({ request }) })
+    const store = new AssetStore({
+      ...deps,
+      launcher: () => ({ request }) as unknown as LauncherClient
+    })
     t.teardown(async () => await store.close())
     trees.files.onTreesChanged = async () => await store.sync()
     return store

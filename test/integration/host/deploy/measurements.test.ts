@@ -8,6 +8,7 @@ import { formatPrometheus } from '../../../../lib/core/base/prometheus.ts'
 import { measuredMetrics } from '../../../../lib/cli/node/views/metrics.ts'
 import { AppMeasurements } from '../../../../lib/host/deploy/measure/app-measurements.ts'
 import { fetchMetrics } from '../../../../lib/host/deploy/measure/metric-scraper.ts'
+import { LauncherRefusal } from '../../../../lib/host/launcher/launcher-client.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import type { AppMeasurement } from '../../../../lib/core/records/measurement.ts'
@@ -106,7 +107,9 @@ test('metrics are scraped and requests counted with the PROXY protocol', async (
   const { requests: _, ...oldView } = await rig.view()
   const old = {
     view: () => Promise.resolve(oldView),
-    request: async () => await rig.client.request('unknown')
+    request: async (): Promise<never> => {
+      throw new LauncherRefusal('unknown verb', 'INTERNAL')
+    }
   }
   const behindOld = new AppMeasurements({
     clock: realClock(),

@@ -42,13 +42,18 @@ async function spawn(rig: LauncherRig, slot: 'a' | 'b', code: string, hold = fal
   const release = slot === 'a' ? one : two
   const cwd = rig.home.tree(release)
   mkdirSync(cwd, { recursive: true })
-  const program = { argv: [process.execPath, '-e', code], env: { PATH: process.env['PATH'] }, cwd }
+  const program = {
+    argv: [process.execPath, '-e', code],
+    env: { PATH: process.env['PATH'] ?? '' },
+    cwd
+  }
   const run = {
     release,
     gen: '0-1',
     ...program,
     ports: ['http'],
     containerPorts: { http: 80 },
+    signal: 'SIGTERM' as const,
     hold
   }
   await rig.client.request('spawn', { slot, run, restart: true })

@@ -52,7 +52,7 @@ const signatures = (folder: string, key: string): readonly string[] =>
   existsSync(join(folder, key)) ? readFileSync(join(folder, key), 'utf8').trim().split('\n') : []
 
 async function instancesOf(rig: LauncherRig): Promise<ProcessesView['instances']> {
-  return (await rig.client.request('processes', { action: 'list' }))['instances'] as never
+  return (await rig.client.request('processes', { action: 'list' })).instances
 }
 
 /** Stops the app and starts `version`, as an exclusive handover does. */
@@ -61,14 +61,22 @@ async function switchTo(rig: LauncherRig, version: Version, keys: string, overla
   const cwd = rig.home.tree(release)
   mkdirSync(cwd, { recursive: true })
   const env = { PATH: '/usr/bin:/bin', KEYS: keys, ROUNDS: String(rounds) }
-  const run = { release, gen: '0-1', cwd, env, argv: ['sleep', '600'], ports: [] }
+  const run = {
+    release,
+    gen: '0-1',
+    cwd,
+    env,
+    argv: ['sleep', '600'],
+    ports: [],
+    signal: 'SIGTERM' as const
+  }
   const processes = workers.map(([name, own]) => ({
     name,
     count: 1,
-    runs: 'always',
+    runs: 'always' as const,
     overlaps,
     graceMs: 60_000,
-    run: { ...run, stopTarget: 'process', argv: ['sh', '-c', signer, 'signer', ...own] }
+    run: { ...run, stopTarget: 'process' as const, argv: ['sh', '-c', signer, 'signer', ...own] }
   }))
   await rig.client.request('end', { slot: 'a', drain: null, graceMs: 0 })
   await waitFor('a free slot', async () => (await rig.view()).slots.a === null)

@@ -8,16 +8,15 @@ import { socketPath } from '../../../../lib/host/launcher/socket-path.ts'
 
 test('a request that is too long is refused, and the connection stays', async (t) => {
   const folder = await t.tmp()
-  const server = new ControlServer((command, { text }) =>
-    command === 'hello' ? {} : { length: String(text).length }
-  )
+  const room =
+    launcherLineBytesMax - JSON.stringify({ slot: 'a', line: '', id: 2, do: 'send' }).length
+  const server = new ControlServer((_, { line }) => ({ sent: String(line).length === room }))
   await server.listen(socketPath(folder, 'launcher.sock'))
   const { client } = await LauncherClient.open(folder, noop, noop)
   t.teardown(async () => {
     await client.close()
     server.close()
   })
-  const room = launcherLineBytesMax - JSON.stringify({ text: '', id: 2, do: 'count' }).length
-  await t.exception(client.request('count', { text: 'x'.repeat(room + 1) }), /too long/)
-  t.is((await client.request('count', { text: 'x'.repeat(room) }))['length'], room)
+  await t.exception(client.request('send', { slot: 'a', line: 'x'.repeat(room + 1) }), /too long/)
+  t.ok((await client.request('send', { slot: 'a', line: 'x'.repeat(room) })).sent)
 })

@@ -6,6 +6,7 @@ import { step } from '../../../../lib/core/cutover/state-machine.ts'
 import type { CutoverState, Op } from '../../../../lib/core/cutover/state.ts'
 import { opDefaults } from '../../../../lib/core/cutover/edges/operation.ts'
 import type { AppProcess } from '../../../../lib/host/deploy/supervisor/app-process.ts'
+import type { LauncherClient } from '../../../../lib/host/launcher/launcher-client.ts'
 import { TrafficPause } from '../../../../lib/host/deploy/supervisor/traffic-pause.ts'
 import { DrivenClock } from '../../../support/clocks.ts'
 import { installed, releaseA, releaseB } from '../../../support/core/cutover/simulated-host.ts'
@@ -36,7 +37,7 @@ async function begin({ op, state: change, isHotfix = false, failure }: Situation
   const pause = new TrafficPause({
     clock,
     log: noop,
-    client: { request },
+    client: { request } as LauncherClient,
     state: () => state,
     isHotfix: () => isHotfix,
     emit: (event) => events.push(event)

@@ -5,6 +5,7 @@ import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runsp
 import { proxyHeader } from '../../../../lib/host/launcher/proxy-protocol.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import type { RunSpec } from '../../../../lib/host/deploy/spec/runspec-format.ts'
+import type { LauncherClient } from '../../../../lib/host/launcher/launcher-client.ts'
 import type { ProxyProtocol } from '../../../../lib/core/records/ota-json/probes.ts'
 
 function header(version: ProxyProtocol, from: string | undefined, to: string): string | undefined {
@@ -30,7 +31,10 @@ function specOf(proxy: string, address: string, proxyProtocol?: unknown): RunSpe
 async function warns(spec: RunSpec): Promise<boolean> {
   const events: string[] = []
   const request = () => Promise.resolve({ addr: spec.listen[0]?.address })
-  await new Listeners({ request }, (event) => void events.push(event)).open(spec)
+  await new Listeners(
+    { request } as unknown as LauncherClient,
+    (event) => void events.push(event)
+  ).open(spec)
   return events.includes('client-address-hidden')
 }
 
