@@ -8,9 +8,8 @@ import { setImmediate } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
 import { runCommand, runFiles, type Outcome } from '../support/run/file.ts'
 import * as files from '../support/run/files.ts'
-import { heavyFiles, heavyFileWarnings } from '../support/run/heavy.ts'
 import { runAll, type Lane } from '../support/run/scheduler.ts'
-import { slowFiles } from '../support/run/slow.ts'
+import * as times from '../support/run/times.ts'
 import { mapPositions } from '../support/run/source-maps.ts'
 import { summarize } from '../support/run/tap.ts'
 import { sourceFiles } from '../support/sources.ts'
@@ -109,15 +108,26 @@ test('each file of a batch is charged with the CPU time of its own children', as
 function warningsAt(slowness: number, cpuSeconds: number): string[] {
   const usual = Array.from({ length: 340 }, (_, at) => [`${at}`, 0.5] as const)
   const all = [...usual, ['grown', cpuSeconds] as const]
-  return heavyFileWarnings(new Map(all.map(([file, s]) => [file, { cpuSeconds: s * slowness }])))
+  return times.heavyFileWarnings(new Map(all.map(([file, s]) => [file, { cpuSeconds: s * slowness }])))
 }
 
 test('a file that has grown heavy is named, but not because the machine is slow', (t) => {
   for (const slowness of [0.5, 1, 4]) t.alike(warningsAt(slowness, 3), [])
   for (const slowness of [0.5, 1, 4])
     t.ok(/^too heavy.*: grown /.test(warningsAt(slowness, 9).join()))
-  t.alike(files.selectFiles(heavyFiles, 'default', []), [])
-  t.alike(files.selectFiles(heavyFiles, 'rest', []), heavyFiles)
+})
+
+test('recorded times decide where a file runs, and each runs in exactly one place', (t) => {
+  const placesOf = (file: string): string =>
+    (['default', 'rest', 'slow'] as const)
+      .filter((suite) => files.selectFiles([file], suite, []).length > 0)
+      .join()
+  const byPlace = Map.groupBy(times.recordedFiles, placesOf)
+  t.alike([...byPlace.keys()].toSorted(), ['default', 'rest', 'slow'])
+  t.ok(byPlace.get('slow')!.every((file) => times.cpuSecondsOf(file) >= 6))
+  t.alike(byPlace.get('default')!.filter(times.isHeavy).toSorted(), files.endToEndSample)
+  for (const name of Object.keys(times.alwaysInCi))
+    t.ok(existsSync(`test/${name}.test.ts`) && !times.isSlow(`test/${name}.test.ts`), name)
 })
 
 test('a command passes by its exit code', async (t) => {
@@ -163,16 +173,9 @@ test('files are selected by suite or path, and the longest starts first', (t) =>
   t.alike(files.selectFiles(all, 'e2e', []), [e2e])
   t.alike(files.selectFiles(all, 'all', []), [e2e, service, unit])
   t.alike(files.selectFiles(all, 'default', ['long']), [long])
-  const order = (durations: files.Durations) =>
-    files.longestFirst(files.batchesOf([unit, e2e]), durations).flatMap((batch) => batch.files)
-  t.alike(order({}), [e2e, unit])
-  t.alike(order({ [unit]: 100 }), [unit, e2e])
-  for (const path of [
-    ...files.endToEndSample,
-    ...files.fleetHarnesses,
-    ...heavyFiles,
-    ...slowFiles
-  ])
+  const order = files.longestFirst(files.batchesOf([unit, e2e])).flatMap((batch) => batch.files)
+  t.alike(order, [e2e, unit])
+  for (const path of [...files.endToEndSample, ...files.fleetHarnesses, ...times.recordedFiles])
     t.ok(existsSync(path), path)
 })
 

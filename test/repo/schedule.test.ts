@@ -6,7 +6,7 @@ import test from 'brittle'
 import { benchmarkCatalog, suiteCatalog } from '../support/run/catalog.ts'
 import { optInCommands, optInSuites, shellCommandOf } from '../support/run/commands.ts'
 import { selectFiles, suites } from '../support/run/files.ts'
-import { slowFiles } from '../support/run/slow.ts'
+import { isSlow } from '../support/run/times.ts'
 import { namedTests } from '../support/scenarios.ts'
 import { sourceFiles } from '../support/sources.ts'
 
@@ -69,7 +69,7 @@ test('each security scenario of a slow file also has a test in CI', (t) => {
   const inCi = new Set(ciSuites.flatMap((suite) => selectFiles(sources, suite, [])))
   const named = namedTests()
   const covered = named.filter(({ path }) => inCi.has(path)).flatMap((one) => one.scenarios)
-  const slow = named.filter(({ path }) => slowFiles.includes(path)).flatMap((one) => one.scenarios)
+  const slow = named.filter(({ path }) => isSlow(path)).flatMap((one) => one.scenarios)
   t.ok(slow.length > 0)
   t.alike(
     slow.filter((scenario) => !covered.includes(scenario)),

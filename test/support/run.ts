@@ -17,26 +17,27 @@ import {
   type Batch,
   type Suite
 } from './run/files.ts'
-import { heavyFileWarnings } from './run/heavy.ts'
-import { readDurations, saveDurations, saveLog } from './run/history.ts'
+import { saveLog } from './run/logs.ts'
 import { PassRecord, releaseSteps } from './run/release-check.ts'
 import { runAll, type Job, type Lane } from './run/scheduler.ts'
 import { mapPositions } from './run/source-maps.ts'
 import { summarize, type TestResult } from './run/tap.ts'
+import { heavyFileWarnings, recordTimes } from './run/times.ts'
 import { listedScenarios, scenarioLine } from './scenarios.ts'
 import { sourceFiles } from './sources.ts'
 
 /**
  * Runs tests, and ends with `N passed, N failed, N skipped`.
  *
- *   node dist/test/support/run.js [--suite NAME] [--shard I/N] [--seed N] [PATH_PART ...]
+ *   node dist/test/support/run.js [--suite NAME] [--shard I/N] [--seed N] [--record] [PATH_PART ...]
  *   node dist/test/support/run.js --changed [--since REVISION] [--suite all]
  *   node dist/test/support/run.js --suite release [--list] [--shard I/N] [PART ...]
  *
  * `--seed` changes the generated cases, which are otherwise the same on every machine. The suite
  * `all` includes lint and short runs of the opt-in suites, and `rest` is `all` without `default`
  * and `slow`. With `opt-in`, parts select suites. `release` runs the steps of the check before a
- * release that have not yet passed on this code, and `--list` only names them.
+ * release that have not yet passed on this code, and `--list` only names them. `--record` saves the
+ * CPU times of the files that pass, which decide where each file runs.
  */
 const options = {
   suite: { type: 'string', default: 'default' },
@@ -44,6 +45,7 @@ const options = {
   seed: { type: 'string', default: '1' },
   changed: { type: 'boolean', default: false },
   list: { type: 'boolean', default: false },
+  record: { type: 'boolean', default: false },
   since: { type: 'string' }
 } as const
 /** These only catch hangs. */
@@ -61,6 +63,7 @@ interface Selection {
   readonly parts: readonly string[]
   readonly seed: number
   readonly onlyLists: boolean
+  readonly recordsTimes: boolean
   readonly shard: <T extends { readonly lane: Lane }>(items: readonly T[]) => T[]
 }
 
@@ -86,6 +89,7 @@ function readSelection(): Selection {
     parts,
     seed,
     onlyLists: values.list,
+    recordsTimes: values.record,
     shard: (items) => shardOf(items, index, count)
   }
 }
@@ -156,7 +160,7 @@ async function runTogether(
     seed,
     isBackground: hasDeadlines && lane === 'compute'
   })
-  const fileJobs = longestFirst(batches, readDurations()).map(({ files, lane }) => ({
+  const fileJobs = longestFirst(batches).map(({ files, lane }) => ({
     lane,
     run: async () => {
       const compiled = files.map((file) => distPath(file.replace(/\.ts$/, '.js')))
@@ -228,7 +232,11 @@ async function main(): Promise<void> {
   await (selection.suite === 'opt-in' ? runOptIn(selection) : runTests(selection))
   if (outcomes.size === 0) usageError('this shard has no tests')
 
-  saveDurations(Object.fromEntries([...outcomes].map(([file, run]) => [file, run.wallSeconds])))
+  const passed = [...outcomes].filter(
+    ([file, { results }]) =>
+      file.endsWith('.test.ts') && results.every(({ status }) => status === 'passed')
+  )
+  if (selection.recordsTimes) recordTimes(new Map(passed))
   printSummary(selection)
   process.exitCode = [...outcomes.values()].some(({ results }) => results.some(isFailed)) ? 1 : 0
 }

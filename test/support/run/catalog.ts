@@ -58,7 +58,7 @@ export const suiteCatalog = entriesOf({
   readings: [program('e2e/readings/main'), 'simulated chains, downloads and validators', '', 'about an hour'],
   seeded: [`TEST_SEEDS=all TEST_HISTORIES=20 TEST_COMMANDS=all ${runner(seededFiles)}`, 'seeded tests with all their seeds', '', 'about an hour'],
   siege: [program('security/flooding/main'), 'a simulated network with hostile peers', '', 'minutes'],
-  slow: [runner('--suite slow'), 'the files that CI leaves out', ci, 'about an hour'],
+  slow: [runner('--suite slow'), 'the files that CI leaves out', ci, 'about 90 minutes'],
   swarm: [program('e2e/swarm/main'), 'many node processes on loopback', '', 'minutes'],
   trust: [collecting('security/fuzz/main'), '100,000 fuzzed statements and files', '', 'minutes'],
   wire: [collecting('security/fuzz/wire-main'), '100,000 malformed messages', '', 'minutes']

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
+import { createRequire, enableCompileCache } from 'node:module'
 import { resolve } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
@@ -19,6 +19,8 @@ const files = process.argv.slice(2)
 
 // Most test processes end before optimised code would pay for itself.
 compileLess()
+// Hundreds of processes load the same modules.
+enableCompileCache(resolve('build/compile-cache'))
 // Brittle removes a temporary folder last, and fails on the read-only release trees in it.
 const { tmp } = Test.prototype
 Test.prototype.tmp = async function (this: TestContext) {

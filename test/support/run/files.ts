@@ -1,15 +1,11 @@
 /** Decides which test files run, and which share a process. */
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { heavyFiles } from './heavy.ts'
 import type { Lane } from './scheduler.ts'
-import { slowFiles } from './slow.ts'
+import { cpuSecondsOf, isHeavy, isSlow } from './times.ts'
 
 export const suites = ['default', 'rest', 'slow', 'e2e', 'all', 'opt-in', 'release'] as const
 export type Suite = (typeof suites)[number]
-
-/** Wall seconds of earlier runs, by test file. */
-export type Durations = Readonly<Record<string, number>>
 
 /** Files that run in one process, in this order. */
 export interface Batch {
@@ -49,7 +45,7 @@ const singleNodeHarness = 'test/support/fleet/measured-node.ts'
 
 /** Whether `npm test` runs the file because it is expected to take little CPU time. */
 export function isQuick(file: string): boolean {
-  return /^test\/(?:unit|repo)\//.test(file) && !heavyFiles.includes(file)
+  return /^test\/(?:unit|repo)\//.test(file) && !isHeavy(file)
 }
 
 /** The files whose path contains one of `parts`; without parts, the files of `suite`. */
@@ -63,8 +59,8 @@ export function selectFiles(
     if (isOptIn(file) || suite === 'opt-in' || suite === 'release') return false
     const isDefault = isQuick(file) || endToEndSample.includes(file)
     if (suite === 'default') return isDefault
-    if (suite === 'rest') return !isDefault && !slowFiles.includes(file)
-    if (suite === 'slow') return slowFiles.includes(file)
+    if (suite === 'rest') return !isDefault && !isSlow(file)
+    if (suite === 'slow') return isSlow(file)
     return suite === 'all' || file.startsWith('test/e2e/')
   })
 }
@@ -77,7 +73,7 @@ export function batchesOf(files: readonly string[]): Batch[] {
     const lane = laneOf(file)
     const group = processGroupOf(file, lane)
     const earlier = open.get(group)
-    if (earlier !== undefined && secondsOf([...earlier, file], {}) <= batchSeconds) {
+    if (earlier !== undefined && secondsOf([...earlier, file]) <= batchSeconds) {
       earlier.push(file)
       continue
     }
@@ -145,15 +141,15 @@ export function shardOf<T extends { readonly lane: Lane }>(
 }
 
 /** Sorts slow batches first, so that a run does not end with one on an idle machine. */
-export function longestFirst(batches: readonly Batch[], durations: Durations): Batch[] {
-  return batches.toSorted((a, b) => secondsOf(b.files, durations) - secondsOf(a.files, durations))
+export function longestFirst(batches: readonly Batch[]): Batch[] {
+  return batches.toSorted((a, b) => secondsOf(b.files) - secondsOf(a.files))
 }
 
-function secondsOf(files: readonly string[], durations: Durations): number {
-  return files.reduce((sum, file) => sum + (durations[file] ?? assumedSeconds(file)), 0)
+function secondsOf(files: readonly string[]): number {
+  return files.reduce((sum, file) => sum + Math.max(cpuSecondsOf(file), assumedSeconds(file)), 0)
 }
 
-/** For a file that has never run, and for batches, which must be the same on every machine. */
+/** The wall time of a file that mostly waits, which its CPU time does not show. */
 function assumedSeconds(file: string): number {
   if (/\/e2e\/(?:compat|fleet|package)\/|histories|simulated-kills/.test(file)) return 60
   if (/\/e2e\/(?:rollout|sim)\//.test(file)) return 8

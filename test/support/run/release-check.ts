@@ -4,8 +4,8 @@ import { createHash } from 'node:crypto'
 import { appendFileSync, existsSync, lstatSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { optInCommands, type Command } from './commands.ts'
-import { slowFiles } from './slow.ts'
 import type { TestResult } from './tap.ts'
+import { isSlow } from './times.ts'
 
 /** The opt-in suites whose cases come from seeds or from earlier releases. */
 const names: ReadonlySet<string> = new Set(
@@ -22,7 +22,7 @@ export interface Steps {
 /** The suites `slow` and `long` count file by file, so that a stopped run loses little. */
 export function releaseSteps(testFiles: readonly string[]): Steps {
   return {
-    files: testFiles.filter((file) => slowFiles.includes(file) || file.includes('/long/')),
+    files: testFiles.filter((file) => isSlow(file) || file.includes('/long/')),
     commands: optInCommands('full').filter(({ line }) => names.has(line.split(' ')[0] ?? ''))
   }
 }
