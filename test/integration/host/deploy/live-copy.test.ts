@@ -69,16 +69,14 @@ test('files that never hold still are not passed off as a copy', async (t) => {
   const folder = await t.tmp()
   const from = join(folder, 'data')
   fs.mkdirSync(from)
-  let steadyMs = 0
-  const change = (): void => fs.writeFileSync(join(from, `file-${steadyMs}`), '')
+  let [steadyMs, changes] = [0, 0]
+  const change = (): void => fs.writeFileSync(join(from, `file-${changes++}`), '')
   // Each look at the clock or at a changed file adds another file.
   const clock = { ...realClock(), steadyMs: () => (change(), (steadyMs += 10_000)) }
   const size = { bytes: 0, files: 0, changedMs: 0 }
-  const disk = { ...realDisk(), stat: async () => (steadyMs++, change(), null) }
+  const disk = { ...realDisk(), stat: async () => (change(), null) }
   const options = { clock, disk, size, timeMs: 30_000, shared: [] }
-  const timer = setInterval(() => (steadyMs++, change()), 1)
   const error = await attempt(() => copyLiveData(from, join(folder, 'copy'), options))
-  clearInterval(timer)
   t.ok(isOtaError(error, 'HELD'))
 })
 
