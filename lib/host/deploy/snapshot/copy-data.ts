@@ -74,14 +74,16 @@ export async function copyData(
   const isSlow = size.bytes > (perSecond.bytes * timeMs) / SECOND
   if (timeMs <= 0 || (isSlow && !(await canReflink(from, into)))) throw tooLarge(amount)
   const names = (await fs.readdir(from)).filter((name) => !notData.includes(name))
-  const reflink = process.platform === 'linux' ? ['--reflink=auto'] : []
-  const argv = ['cp', '-a', ...reflink, '--', ...names, into]
-  const { end, output } = await runBounded(argv, { cwd: from, env: helperEnv, timeMs })
-  if (end.timedOut) throw tooLarge(amount)
-  const errors = output.trim().split('\n')
-  // oxlint-disable-next-line messages/no-matching -- These are the words of cp.
-  const error = errors.find((line) => !mayChange || !vanishedFile.test(line))
-  if (end.exit !== 0 && error !== undefined) throw new OtaError('INTERNAL', error)
+  if (names.length > 0) {
+    const reflink = process.platform === 'linux' ? ['--reflink=auto'] : []
+    const argv = ['cp', '-a', ...reflink, '--', ...names, into]
+    const { end, output } = await runBounded(argv, { cwd: from, env: helperEnv, timeMs })
+    if (end.timedOut) throw tooLarge(amount)
+    const errors = output.trim().split('\n')
+    // oxlint-disable-next-line messages/no-matching -- These are the words of cp.
+    const error = errors.find((line) => !mayChange || !vanishedFile.test(line))
+    if (end.exit !== 0 && error !== undefined) throw new OtaError('INTERNAL', error)
+  }
   const { uid, gid, mode } = await fs.stat(from)
   if (process.getuid?.() === 0) await fs.chown(into, uid, gid)
   await fs.chmod(into, mode)
