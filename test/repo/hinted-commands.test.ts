@@ -6,7 +6,7 @@ import { createHintCompleter } from '../../lib/cli/shared/command-hints.ts'
 import { COMMON_FLAGS } from '../../lib/cli/shared/flag-spec.ts'
 import { repoRoot } from '../support/paths.ts'
 import { readCode, sourceFiles } from '../support/sources.ts'
-import { DelegatingError } from '../../lib/core/base/delegating-error.ts'
+import { DelegatingError } from '../../lib/core/base/errors.ts'
 import { runProgram } from '../../lib/cli/shared/program.ts'
 
 /** A command is suggested after a colon or one of these words, and ends with its clause. */

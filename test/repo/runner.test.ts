@@ -108,7 +108,9 @@ test('each file of a batch is charged with the CPU time of its own children', as
 function warningsAt(slowness: number, cpuSeconds: number): string[] {
   const usual = Array.from({ length: 340 }, (_, at) => [`${at}`, 0.5] as const)
   const all = [...usual, ['grown', cpuSeconds] as const]
-  return times.heavyFileWarnings(new Map(all.map(([file, s]) => [file, { cpuSeconds: s * slowness }])))
+  return times.heavyFileWarnings(
+    new Map(all.map(([file, s]) => [file, { cpuSeconds: s * slowness }]))
+  )
 }
 
 test('a file that has grown heavy is named, but not because the machine is slow', (t) => {
@@ -117,11 +119,12 @@ test('a file that has grown heavy is named, but not because the machine is slow'
     t.ok(/^too heavy.*: grown /.test(warningsAt(slowness, 9).join()))
 })
 
+const placesOf = (file: string): string =>
+  (['default', 'rest', 'slow'] as const)
+    .filter((suite) => files.selectFiles([file], suite, []).length > 0)
+    .join()
+
 test('recorded times decide where a file runs, and each runs in exactly one place', (t) => {
-  const placesOf = (file: string): string =>
-    (['default', 'rest', 'slow'] as const)
-      .filter((suite) => files.selectFiles([file], suite, []).length > 0)
-      .join()
   const byPlace = Map.groupBy(times.recordedFiles, placesOf)
   t.alike([...byPlace.keys()].toSorted(), ['default', 'rest', 'slow'])
   t.ok(byPlace.get('slow')!.every((file) => times.cpuSecondsOf(file) >= 6))

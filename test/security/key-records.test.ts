@@ -17,9 +17,12 @@ import { heldRecords } from '../../lib/core/trust/private/held-records.ts'
 import { cover, deriveSlotKeys, pathTo } from '../../lib/core/trust/private/key-tree.ts'
 import { Keyring } from '../../lib/core/trust/private/keyring.ts'
 import { keptGroups } from '../../lib/core/trust/private/next-record.ts'
-import { deriveReaderPair } from '../../lib/core/trust/private/readers.ts'
+import {
+  deriveReaderPair,
+  openSealed,
+  sealToSigners
+} from '../../lib/core/trust/private/readers.ts'
 import { openRelease } from '../../lib/core/trust/private/release-keys.ts'
-import { openSealed, sealToSigners } from '../../lib/core/trust/private/signer-box.ts'
 import { authorityDigest } from '../../lib/core/trust/queries/state-digest.ts'
 import { nodeOf, verdictText, type TestNode } from '../support/core/authority.ts'
 import { refusalOf } from '../support/error-code.ts'

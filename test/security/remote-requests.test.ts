@@ -12,10 +12,9 @@ import {
   type RemoteRequest
 } from '../../lib/core/records/frames/remote.ts'
 import { sign, type KeyPair } from '../../lib/core/trust/keys.ts'
-import { maySend } from '../../lib/core/trust/queries/remote-permission.ts'
+import { maySend } from '../../lib/core/trust/queries/release-permission.ts'
 import { streamLogs, type Reply } from '../../lib/daemon/remote/log-stream.ts'
-import { RemoteService } from '../../lib/daemon/remote/remote-service.ts'
-import { RestartTickets } from '../../lib/daemon/remote/restart-tickets.ts'
+import { RemoteService, RestartTickets } from '../../lib/daemon/remote/remote-service.ts'
 import { realClock } from '../../lib/host/system/clock.ts'
 import { RemoteSession } from '../../lib/publisher/remote/remote-session.ts'
 import { restartNode } from '../../lib/publisher/remote/restart-node.ts'

@@ -1,7 +1,10 @@
 /** What the keys of each role cannot sign or read, as SECURITY.md claims. */
 import test from 'brittle'
 import { fromText } from '../../lib/core/base/bytes.ts'
-import { rotatedKeysOf, withRotatedKeys } from '../../lib/core/records/authority/kept-invites.ts'
+import {
+  rotatedKeysOf,
+  withRotatedKeys
+} from '../../lib/core/records/authority/trust-extensions.ts'
 import { privacyExtension } from '../../lib/core/records/authority/privacy.ts'
 import type { RoleName } from '../../lib/core/records/authority/roles.ts'
 import type { Statement } from '../../lib/core/records/authority/statement.ts'
@@ -10,9 +13,12 @@ import { sign } from '../../lib/core/trust/keys.ts'
 import { verifyMembership } from '../../lib/core/trust/membership.ts'
 import { boxPairOf, type BoxPair } from '../../lib/core/trust/private/box.ts'
 import { currentGroup } from '../../lib/core/trust/private/current-group.ts'
-import { deriveReaderPair } from '../../lib/core/trust/private/readers.ts'
+import {
+  deriveReaderPair,
+  openSealed,
+  sealToSigners
+} from '../../lib/core/trust/private/readers.ts'
 import { openRelease } from '../../lib/core/trust/private/release-keys.ts'
-import { openSealed, sealToSigners } from '../../lib/core/trust/private/signer-box.ts'
 import { nodeOf, type TestNode } from '../support/core/authority.ts'
 import { privateRelease, rekey } from '../support/core/private-network.ts'
 import {

@@ -17,7 +17,7 @@ import {
   resumeNumber,
   widenedTo
 } from '../../lib/core/trust/queries/release-permission.ts'
-import { signedDateMs } from '../../lib/core/trust/queries/signed-date.ts'
+import { signedDateMs } from '../../lib/core/trust/queries/trust-dates.ts'
 import { nodeOf, verdictText, type TestNode } from '../support/core/authority.ts'
 import {
   drawEntry,

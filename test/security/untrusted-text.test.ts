@@ -54,7 +54,7 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
   // These files build patterns only from built-in names and operator-supplied paths.
   const allowed = [
     'lib/cli/shared/command-hints.ts',
-    'lib/cli/publish/variables/formats/placeholders.ts',
+    'lib/cli/publish/variables/formats/imported.ts',
     'lib/host/deploy/diagnostics/read-only-note.ts',
     'lib/host/deploy/diagnostics/secret-pieces.ts',
     'lib/daemon/doctor/inspect-machine.ts',

@@ -1,5 +1,5 @@
 import { VERSION } from '../../core/base/package-version.ts'
-import { requireLinux } from '../../host/system/linux-only.ts'
+import { requireLinux } from '../../host/system/packaged-host.ts'
 import { versionCommand, type Command, type Program } from '../shared/program.ts'
 import { option } from '../shared/flag-spec.ts'
 import { bundleCommands, offlineCommands } from './definitions/offline.ts'

@@ -4,7 +4,7 @@ import { attempt, isOtaError, orNull, OtaError } from '../../core/base/errors.ts
 import { countServers } from '../../core/problems/name-nodes.ts'
 import { escapeText, listFirst, pluralize } from '../../core/base/format-text.ts'
 import { MINUTE } from '../../core/base/units.ts'
-import { inviteChannelsOf } from '../../core/records/authority/channel-keys.ts'
+import { inviteChannelsOf } from '../../core/records/authority/key-record.ts'
 import { addressesOf } from '../../core/records/authority/invite-addresses.ts'
 import {
   decodeMembership,
@@ -18,10 +18,9 @@ import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { currentTrust } from '../../publisher/drafts/control.ts'
 import { makeInvite, writeInvite } from '../../publisher/drafts/invite.ts'
 import { withObserver, type Observation } from '../../publisher/fleet/with-observer.ts'
-import { readerPairOf } from '../../publisher/keys/reader-key.ts'
+import { readerPairOf } from '../../publisher/keys/key-store.ts'
 import { syncUntil } from '../../publisher/network/peer-session.ts'
-import { writeKeyRecord } from '../../publisher/private/key-record.ts'
-import { isPrivateNetwork } from '../../publisher/private/usable-record.ts'
+import { isPrivateNetwork, writeKeyRecord } from '../../publisher/private/key-record.ts'
 import {
   assignSlots,
   movableServers,

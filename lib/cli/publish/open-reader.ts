@@ -1,8 +1,7 @@
 /** Opens the key with which a signer decrypts. */
 import { isOtaError, attempt, orNull } from '../../core/base/errors.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
-import type { SigningKey } from '../../publisher/keys/key-store.ts'
-import { readerPairOf, selectReaderKey } from '../../publisher/keys/reader-key.ts'
+import { readerPairOf, selectReaderKey, type SigningKey } from '../../publisher/keys/key-store.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
 import type { Flags } from '../shared/flags.ts'

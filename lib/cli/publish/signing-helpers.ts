@@ -11,7 +11,7 @@ import type { CommandContext } from '../shared/program.ts'
 import { Passphrases, openKey } from './open-key.ts'
 import { draftName, type Draft } from '../../publisher/drafts/request.ts'
 import { isPrivate, listedReaderKey } from '../../core/records/authority/privacy.ts'
-import { warnOfExpiry } from '../../publisher/home/trust-expiry.ts'
+import { warnOfExpiry } from '../../publisher/home/trust-renewal.ts'
 import type { LoadedDraft } from '../../publisher/operations/sign.ts'
 
 const ROLE_ACTIONS: Readonly<Partial<Record<RoleName, string>>> = {

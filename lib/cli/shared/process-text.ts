@@ -1,5 +1,5 @@
 import { pluralize } from '../../core/base/format-text.ts'
-import type { RunningProcess } from '../../core/records/running-processes.ts'
+import type { RunningProcess } from '../../core/records/process-status.ts'
 import { formatTime } from '../../host/system/date-time.ts'
 
 /** The latest time that a `Date` can hold. A node can report any number. */

@@ -1,16 +1,20 @@
 /** Command dispatch for both programs: finds the command, runs it and reports the result. */
 import { setImmediate } from 'node:timers/promises'
 import { EXIT, type Code } from '../../core/base/error-codes.ts'
-import { errorStack, errorMessage, OtaError, isOtaError } from '../../core/base/errors.ts'
+import {
+  commandsForOthers,
+  errorMessage,
+  errorStack,
+  isOtaError,
+  OtaError
+} from '../../core/base/errors.ts'
 import { COMMON_FLAGS, splitAtTerminator, type FlagTable } from './flag-spec.ts'
 import { parseFlags, type Flags } from './flags.ts'
 import type { CommandHelp } from './help.ts'
 import { createHintCompleter } from './command-hints.ts'
 import { Output, type OutputStream, type OutputValue } from './output.ts'
 import type { InputStream } from './prompt.ts'
-import { passphraseExample } from '../../core/base/shell.ts'
-import { suggest } from '../../core/base/suggest.ts'
-import { commandsForOthers } from '../../core/base/delegating-error.ts'
+import { passphraseExample, suggest } from '../../core/base/format-text.ts'
 
 /** The process environment of a program. Tests supply their own. */
 export interface Terminal {

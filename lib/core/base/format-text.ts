@@ -1,5 +1,11 @@
-/** Text formatting for messages: escaping, tables and plurals. */
+/**
+ * Text for messages: escaping, tables, plurals, progress, suggestions for misspelled names, and
+ * commands that can be pasted into a shell.
+ */
+import { closest, distance } from 'fastest-levenshtein'
 import { fromText, toText } from './bytes.ts'
+import { formatDuration } from './quantities.ts'
+import { formatSize, SECOND } from './units.ts'
 
 const MAX_TEXT_BYTES = 4_096
 
@@ -54,4 +60,39 @@ export function messageWithErrno(failure: {
   const { message, errno } = failure
   // oxlint-disable-next-line messages/no-matching -- It looks for the system's code.
   return errno === null || message.includes(errno) ? message : `${message} (${errno})`
+}
+
+/** Formats `12.0 MB of 95.0 MB, 7 s left`. The estimate assumes a constant rate, after a second. */
+export function formatProgress(bytes: number, totalBytes: number, elapsedMs: number): string {
+  const sizes = `${formatSize(bytes)} of ${formatSize(totalBytes)}`
+  if (bytes === 0 || bytes >= totalBytes || elapsedMs < SECOND) return sizes
+  const leftMs = (elapsedMs * (totalBytes - bytes)) / bytes
+  return `${sizes}, ${formatDuration(Math.ceil(leftMs / SECOND) * SECOND)} left`
+}
+
+const editsMax = 2
+
+/** Returns the closest of `known` within two edits of `word`, or null. Ties go to the first. */
+export function suggest(word: string, known: readonly string[]): string | null {
+  const near = known.filter((candidate) => distance(word, candidate) <= editsMax)
+  return near.length === 0 ? null : closest(word, near)
+}
+
+/** Standard input is the only descriptor that `npx` and `npm run` pass on. */
+export const passphraseExample = '--passphrase-fd 0 <FILE'
+
+// oxlint-disable-next-line no-restricted-globals -- It only selects a syntax, and Bare has no `process`.
+const ownPlatform = (globalThis as { process?: { platform: string } }).process?.platform
+
+/** Quotes a path or a name for a shell, if it needs that. */
+export function shellQuote(arg: string, platform = ownPlatform): string {
+  // Only double quotes work in both cmd and PowerShell.
+  if (platform === 'win32')
+    return /^[\w./\\:+-]+$/.test(arg) ? arg : `"${arg.replaceAll('"', '""')}"`
+  return /^[\w./:@%+=,-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`
+}
+
+/** Joins arguments into a shell command line. */
+export function shellJoin(args: readonly string[], platform?: string): string {
+  return args.map((arg) => shellQuote(arg, platform)).join(' ')
 }

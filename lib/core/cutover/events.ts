@@ -1,4 +1,4 @@
-import type { Ground } from '../grounds/grounds.ts'
+import type { Ground } from '../grounds/switch-rule.ts'
 import type { ReleaseName } from '../records/current-pointer.ts'
 import type { Reason } from './failure-reasons.ts'
 import type { GroupFacts, HandoverPlan, ProcessFinding, SlotName, Verdict } from './state.ts'

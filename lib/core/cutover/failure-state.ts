@@ -1,6 +1,6 @@
 /**
  * What a node is doing about a failure. It is in at most one of these states, each of which carries
- * its own times and counters. spec/failures.md has the diagram, and `failure-transitions.ts` asserts it.
+ * its own times and counters. spec/failures.md has the diagram, and `step-builder.ts` asserts it.
  */
 import { mapTimes, type TimeMap } from '../base/map-times.ts'
 import type { ReleaseName } from '../records/current-pointer.ts'

@@ -1,6 +1,5 @@
 /** Finds the version that a rollback would start. */
-import type { Ground } from '../grounds/grounds.ts'
-import { findGround } from '../grounds/switch-rule.ts'
+import { findGround, type Ground } from '../grounds/switch-rule.ts'
 import type { Pair } from '../records/current-pointer.ts'
 import { isRestartOp } from './edges/operation.ts'
 import { isLivenessFailure, type Reason } from './failure-reasons.ts'
@@ -47,4 +46,15 @@ export function rollbackTargetForOp(
   return from !== null && isRestartOp(op)
     ? { pair: from, how: 'code' }
     : findRollbackTarget(state, reason, op.acceptsDataLoss)
+}
+
+/** The releases that a node's status shows beside the running one. */
+export interface OtherReleases {
+  readonly previous: object | null
+  readonly next: object | null
+}
+
+/** If the only release of a node fails, no rollback is tried, so none can be said to have failed. */
+export function hasOnlyOneRelease({ previous, next }: OtherReleases): boolean {
+  return previous === null && next === null
 }

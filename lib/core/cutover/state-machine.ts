@@ -49,7 +49,7 @@ import { onOwnFiles } from './edges/own-files.ts'
 import { onProcessFinding } from './edges/process-finding.ts'
 import { followTrialClock } from './trial-clock.ts'
 import { onMachineTest } from './edges/unclean-stops.ts'
-import { trackHealth } from './health-period.ts'
+import { trackHealth } from './version-health.ts'
 import { endRequestedWaits, endWaitsFor, endWaitsOnAbort } from './edges/end-waits.ts'
 import { watchOldVersion } from './edges/suspected-failure.ts'
 

@@ -1,22 +1,96 @@
 import { assert } from '../base/assert.ts'
-import type { JournalDraft } from '../records/journal-line.ts'
+import type { Decision } from '../blame/blame.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
-import { assertGround } from './assert-ground.ts'
+import type { JournalDraft } from '../records/journal-line.ts'
+import type { Command, Report } from './commands.ts'
 import { edgeNumbers, type EdgeName } from './edges/edge-numbers.ts'
-import { applyLine, edgeLine } from './journal-replay.ts'
 import {
   isBefore,
   isRestartOp,
   isSettingsHandover,
   needsPreInstallCheck
 } from './edges/operation.ts'
-import type { Decision } from '../blame/blame.ts'
-import { quarantineLine } from './quarantine.ts'
 import { quarantineKind, type Reason } from './failure-reasons.ts'
-import type { Command, Report } from './commands.ts'
-import type { Op, ReleaseDecision, Slot, SlotName, CutoverState } from './state.ts'
-import { withInstalledFailure, type InstalledFailure } from './failure-state.ts'
-import { assertFailureFitsOp, assertFailureTransition } from './failure-transitions.ts'
+import {
+  installedFailureOf,
+  withInstalledFailure,
+  type InstalledFailure,
+  type LateFailure
+} from './failure-state.ts'
+import { applyLine, edgeLine } from './journal-replay.ts'
+import { quarantineLine } from './quarantine.ts'
+import type { CutoverState, Op, OpState, ReleaseDecision, Slot, SlotName } from './state.ts'
+
+/**
+ * Only the edge that begins a switch is checked, so one that an older daemon has journaled without a
+ * ground is finished. A restart, as for new variables, and a first install leave no release.
+ */
+function assertGround(before: Op | null, after: Op | null): void {
+  if (after === null || after.from === null || isRestartOp(after)) return
+  const { state, turn, next, ground } = after
+  const isWayBack = ground === 'rollback' || ground === 'return'
+  if (state === 'back' && before?.state !== 'back')
+    assert(ground === 'rollback', 'a rollback requires its ground')
+  else if (state === 'stuck' && next !== null && before?.next === null)
+    assert(isWayBack, 'a switch after a failed rollback requires its ground')
+  else if (turn === 'upgrade' && before?.turn !== 'upgrade')
+    assert(ground !== undefined && !isWayBack, 'an upgrade requires a ground')
+}
+
+/** A late failure goes by the name of its phase. */
+type StateName = 'none' | Exclude<InstalledFailure['kind'], 'late'> | LateFailure['phase']
+
+/** What may follow each state. Any failure may also end. */
+const successors: Readonly<Record<StateName, readonly StateName[]>> = {
+  // A new daemon derives the last three from the stuck op.
+  none: ['held', 'observing', 'cannot-roll-back', 'cannot-return', 'rollback-failed'],
+  held: [],
+  observing: ['stopping', 'testing', 'no-target', 'waiting'],
+  stopping: ['testing', 'observing'],
+  testing: ['confirming', 'both-fail', 'observing'],
+  confirming: ['retrying', 'both-fail', 'observing'],
+  retrying: ['confirmed', 'both-fail', 'observing', 'waiting'],
+  confirmed: ['both-fail', 'observing', 'no-target', 'waiting'],
+  'both-fail': ['stopping', 'testing', 'no-target', 'waiting'],
+  'no-target': ['observing', 'waiting'],
+  waiting: [],
+  'cannot-roll-back': [],
+  'cannot-return': ['rollback-failed'],
+  'rollback-failed': ['cannot-return']
+}
+
+/** The state of the op that each kind of failure belongs to. A late failure belongs to any other. */
+const opStates: Readonly<Record<InstalledFailure['kind'], 'trial' | 'stuck' | 'other'>> = {
+  held: 'trial',
+  late: 'other',
+  'cannot-roll-back': 'stuck',
+  'cannot-return': 'stuck',
+  'rollback-failed': 'stuck'
+}
+
+function stateName(state: CutoverState): StateName {
+  const failure = installedFailureOf(state)
+  return failure?.kind === 'late' ? failure.phase : (failure?.kind ?? 'none')
+}
+
+function assertFailureTransition(before: CutoverState, after: CutoverState): void {
+  if (before.failure === after.failure) return
+  const [from, to] = [stateName(before), stateName(after)]
+  const isPermitted = to === from || to === 'none' || successors[from].includes(to)
+  assert(isPermitted, `the failure state ${from} cannot become ${to}`)
+}
+
+/** Holds after each step. Within a step, the op and the failure change one after the other. */
+function assertFailureFitsOp(state: CutoverState): void {
+  const kind = installedFailureOf(state)?.kind
+  const opState = groupOf(state.op?.state)
+  if (kind === undefined) assert(opState !== 'stuck', 'a stuck op has a failure state')
+  else assert(opStates[kind] === opState, `the failure state ${kind} does not fit the op`)
+}
+
+function groupOf(state: OpState | undefined): 'trial' | 'stuck' | 'other' {
+  return state === 'trial' || state === 'stuck' ? state : 'other'
+}
 
 /** The result of one event. Persist `lines` before executing `commands`. */
 export interface Step {

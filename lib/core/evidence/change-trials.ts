@@ -6,8 +6,7 @@ import type { SetRef } from '../records/frames/set-ref.ts'
 import { hash } from '../trust/hash.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { allChanges, changeRef } from '../trust/state/variable-changes.ts'
-import type { SetView } from './gossip-interface.ts'
-import type { Candidate } from './offer-results.ts'
+import type { Candidate, SetView } from './gossip-interface.ts'
 import { RankedRecords, soleRecord } from './preflight/ranked-records.ts'
 
 /** The servers whose reports are kept for each change. The first of them tries it first. */

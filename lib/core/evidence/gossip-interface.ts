@@ -1,4 +1,7 @@
-/** The interface between the evidence pool and gossip. */
+/**
+ * The interface between the evidence pool and gossip, and the results with which a store accepts or
+ * refuses a record.
+ */
 import type { Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/error-codes.ts'
 import type { SetRef } from '../records/frames/set-ref.ts'
@@ -51,4 +54,21 @@ export interface EvidencePool {
   missingSets?(): readonly SetRef[]
   /** Null if the key is not a member. */
   memberOf?(nodeKey: Bytes): object | null
+}
+
+/** Tolerated clock difference between nodes, in either direction. */
+export const maxClockSkewMs = 300_000
+
+export const ignored: OfferResult = { answer: 'ignored', id: null, spread: 'none', ref: null }
+export const rejected: OfferResult = { answer: 'rejected', id: null, spread: 'none', ref: null }
+export const duplicate: OfferResult = { answer: 'duplicate', id: null, spread: 'none', ref: null }
+
+/** An eligible record, for which a store has room. */
+export interface Candidate {
+  readonly ref: SetRef
+  readonly spread: 'eager' | 'lazy'
+  /** Whether this exact record is stored. */
+  has(idHex: string): boolean
+  /** Stores it, once its signature is verified. Returns whether it should be relayed. */
+  add(id: Bytes): boolean
 }

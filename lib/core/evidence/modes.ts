@@ -2,7 +2,7 @@
  * How rollouts differ, apart from their numbers: in how they choose the next nodes, in what ends a
  * step, and in whether reports can be trusted. Only this file reads that from the signed plan.
  */
-import { cached } from '../base/once.ts'
+import { cached } from '../base/memoize.ts'
 import { HOUR, MINUTE } from '../base/units.ts'
 import * as extension from '../records/authority/pace-extension.ts'
 import { isFastPlan, type Policy } from '../records/authority/policy.ts'

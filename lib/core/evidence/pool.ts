@@ -24,7 +24,17 @@ import type {
   Freshness,
   PersistedRecord
 } from './roles/types.ts'
-import { ignored, rejected, maxClockSkewMs, duplicate, type Candidate } from './offer-results.ts'
+import {
+  duplicate,
+  ignored,
+  maxClockSkewMs,
+  rejected,
+  type Candidate,
+  type EvidencePool,
+  type OfferResult,
+  type SetRef,
+  type SetView
+} from './gossip-interface.ts'
 import {
   EvidenceBudget,
   OVERHEAD_BYTES,
@@ -53,7 +63,6 @@ import { MembershipStore } from './membership/membership-store.ts'
 import type { PoolOptions, PoolView } from './pool-view.ts'
 import { type ShadowSummary, noShadows } from './preflight/shadow-results.ts'
 import type { VoteTally } from './preflight/votes.ts'
-import type { EvidencePool, OfferResult, SetRef, SetView } from './gossip-interface.ts'
 import type { Reporter } from './reports/reporter.ts'
 import type { ReportPosition, RolloutEvidence } from './reports/rollout-evidence.ts'
 import { ReportStore } from './reports/report-store.ts'

@@ -3,8 +3,15 @@ import { alloc, toChars, toHex, type Bytes } from '../base/bytes.ts'
 import { DAY, MINUTE, SECOND } from '../base/units.ts'
 import { EVIDENCE, type Evidence, type Presence } from '../records/evidence/types.ts'
 import { evidenceId } from '../trust/ids.ts'
-import type { OfferResult, SetRef, SetView } from './gossip-interface.ts'
-import { duplicate, ignored, maxClockSkewMs, rejected } from './offer-results.ts'
+import {
+  duplicate,
+  ignored,
+  maxClockSkewMs,
+  rejected,
+  type OfferResult,
+  type SetRef,
+  type SetView
+} from './gossip-interface.ts'
 import { viewMember, setView } from './set-view-index.ts'
 
 const ref: SetRef = { type: EVIDENCE.presence, subject: alloc(8), a: 0, b: 0, c: 0 }

@@ -6,7 +6,7 @@
  * Until then, the release reaches that step and one replacement, however long they are silent.
  * `findProof` reads the passes, and `findGround` the exposure.
  */
-import { cached } from '../base/once.ts'
+import { cached } from '../base/memoize.ts'
 import {
   hasAbstained,
   hasPassed,

@@ -3,14 +3,31 @@
  * and the format number is written last, so a kill at any point loses nothing. No step removes what
  * 0.33.0 reads, since a failed self-update goes back to it.
  */
-import { fromText, toText } from '../base/bytes.ts'
+import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { orNull } from '../base/errors.ts'
 import { isAtLeast } from '../base/parse.ts'
 import type { Disk } from '../base/ports.ts'
 import { tryDecodePointer, type Pointer } from '../records/current-pointer.ts'
 import * as json from '../records/json-format.ts'
-import type { OverlayDisk } from './overlay-disk.ts'
 import { migrateAnalysis, migrateFailures } from './stored-json.ts'
+
+export interface OverlayDisk extends Disk {
+  /** By path. An entry ends when its file is written. */
+  readonly unwritten: Map<string, Bytes>
+}
+
+export function overlayDisk(disk: Disk): OverlayDisk {
+  const unwritten = new Map<string, Bytes>()
+  return {
+    ...disk,
+    unwritten,
+    read: async (path, bytesMax) => unwritten.get(path) ?? (await disk.read(path, bytesMax)),
+    async writeDurable(path, bytes) {
+      await disk.writeDurable(path, bytes)
+      unwritten.delete(path)
+    }
+  }
+}
 
 /** Raise both with each new step. */
 const homeFormat = { number: 1, firstVersion: '0.34.0' }

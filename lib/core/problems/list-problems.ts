@@ -8,7 +8,7 @@ import { remedy } from './remedy.ts'
 import { problemKinds, type Problem } from './types.ts'
 import { formatDuration } from '../base/quantities.ts'
 import { SECOND } from '../base/units.ts'
-import { renewalPeriodMs } from '../trust/queries/expiry.ts'
+import { renewalPeriodMs } from '../trust/queries/trust-dates.ts'
 
 /**
  * Worst first: by severity, kind and share of failed requests, and then in the order of the nodes.

@@ -1,5 +1,5 @@
 /** What a person can do about a problem, as data. The browser code shares its types. */
-import { shellJoin } from '../base/shell.ts'
+import { shellJoin } from '../base/format-text.ts'
 
 /** What anybody can run on a node's own machine. */
 type OperatorAction =

@@ -5,7 +5,7 @@
  * quorum, so each side of a partition elects a holder, and one of them yields when they meet.
  */
 import { HOUR, MINUTE, SECOND } from '../base/units.ts'
-import type { Role } from '../records/shared-processes.ts'
+import type { Role } from '../records/process-status.ts'
 
 export const heartbeatMs = 20 * SECOND
 /** A status of this age no longer shows that its node is alive. */

@@ -1,7 +1,7 @@
 /** Decides when a scheduled process runs, and what is wrong with its runs. Times are wall times. */
 import { MINUTE } from '../base/units.ts'
 import { nextDueMs, type Schedule } from '../records/ota-json/schedule.ts'
-import { shortName, type RunRecord } from '../records/shared-processes.ts'
+import { shortName, type RunRecord } from '../records/process-status.ts'
 
 /** A run that could not start on time, as during a change of server, still starts this late. */
 const lateMs = 15 * MINUTE

@@ -1,5 +1,5 @@
 /** Verifies the messages that signers exchange about open requests. */
-import type { Bytes } from '../base/bytes.ts'
+import { fromText, type Bytes } from '../base/bytes.ts'
 import {
   delegationInput,
   queryInput,
@@ -8,6 +8,7 @@ import {
   type SigningQuery,
   type SigningReply
 } from '../records/frames/signing.ts'
+import { hash } from './hash.ts'
 import { verify, type KeyPair } from './keys.ts'
 
 /** An unencrypted key that connects and exchanges requests in a signer's name. It can sign no statement. */
@@ -35,4 +36,12 @@ export function verifyQuery(network: Bytes, query: SigningQuery): boolean {
 export function verifyReply(network: Bytes, reply: SigningReply): boolean {
   const { from, signature } = reply
   return verifyDelegation(from) && verify(replyInput(network, reply), signature, from.delegate)
+}
+
+/**
+ * Names a process in a request for logs. It takes the place of the ticket, which such a request does
+ * not need, so older nodes still relay and answer the request.
+ */
+export function processSelector(name: string): Bytes {
+  return hash([fromText(name)]).subarray(0, 16)
 }

@@ -1,13 +1,12 @@
 /** Validates invite files and issues a node's membership from one. */
 import { equal, type Bytes } from '../base/bytes.ts'
-import { OtaError } from '../base/errors.ts'
+import { DelegatingError, OtaError } from '../base/errors.ts'
 import type { Random } from '../base/ports.ts'
 import { encodeCertificate, encodeMembership } from '../records/authority/membership.ts'
 import type { InviteFile } from '../records/signer-exchange.ts'
 import { keyPairFromSeed, sign, verify, type KeyPair } from './keys.ts'
 import type { MembershipRefusal } from './membership.ts'
 import { wipe } from './secretbox.ts'
-import { DelegatingError } from '../base/delegating-error.ts'
 
 /**
  * Checks an invite's signature and that its secret matches its key; returns null if both are valid.

@@ -1,7 +1,10 @@
 /** Decides which invites, slots and certificates have ended. */
 import { concat, equal, toHex, type Bytes } from '../base/bytes.ts'
-import { rotatedKeysOf, type KeptInvite } from '../records/authority/kept-invites.ts'
-import { keptRevocationsOf } from '../records/authority/kept-revocations.ts'
+import {
+  keptRevocationsOf,
+  rotatedKeysOf,
+  type KeptInvite
+} from '../records/authority/trust-extensions.ts'
 import type { Invite } from '../records/authority/membership.ts'
 import { revokedClaimsOf, type SlotClaim } from '../records/authority/revoked-claims.ts'
 import type { Trust } from '../records/authority/trust.ts'

@@ -1,42 +1,44 @@
 /** Opens the state of a home, and creates the store and network that depend on it. */
 import { hostname } from 'node:os'
 import { join, resolve } from 'node:path'
-import type { Random, Disk, Log } from '../../core/base/ports.ts'
+import type { Authority } from '../../core/authority/authority.ts'
+import { alloc, equal, fromText } from '../../core/base/bytes.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import type { Disk, Log, Random } from '../../core/base/ports.ts'
 import type { Environment } from '../../core/base/proxy-settings.ts'
 import { inBackground, Resource } from '../../core/base/resource.ts'
-import type { Authority } from '../../core/authority/authority.ts'
 import { Pool } from '../../core/evidence/pool.ts'
+import { migrateHome, overlayDisk } from '../../core/migrations/migrate-home.ts'
+import type { InviteFile } from '../../core/records/signer-exchange.ts'
+import { hash } from '../../core/trust/hash.ts'
+import { checkInvite } from '../../core/trust/invites.ts'
+import { parseJoin, type Join } from '../../core/trust/join-string.ts'
+import { keyPairFromSeed, type KeyPair } from '../../core/trust/keys.ts'
+import { Keyring } from '../../core/trust/private/keyring.ts'
+import { joinOfInvite, readInvite } from '../../core/trust/z32-file.ts'
+import type { NodeConfig } from '../../host/config/schema.ts'
+import { takeLock } from '../../host/deploy/home/lock.ts'
+import type { LocalApp } from '../../host/deploy/spec/runspec.ts'
+import { realClock } from '../../host/system/clock.ts'
+import { realDisk } from '../../host/system/disk.ts'
+import { realRandom } from '../../host/system/random.ts'
+import { compileLess } from '../../host/system/v8-flags.ts'
+import { windowBits } from '../../host/workers/decoder-window.ts'
+import { threadedTreeWork, type TreeWorkerOptions } from '../../host/workers/tree-worker.ts'
 import { MirrorSet } from '../../net/feed/mirror/mirror-set.ts'
 import { ReleaseStore } from '../../net/feed/release-store.ts'
 import { parseHostPort } from '../../net/gossip/discovery/peer-address.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
-import { realClock } from '../../host/system/clock.ts'
-import { realRandom } from '../../host/system/random.ts'
-import { realDisk } from '../../host/system/disk.ts'
-import { compileLess } from '../../host/system/v8-flags.ts'
-import { threadedTreeWork, type TreeWorkerOptions } from '../../host/workers/tree-worker.ts'
-import { windowBits } from '../../host/workers/decoder-window.ts'
 import type { GossipOptions } from '../../net/gossip/options.ts'
-import { openKeyPair, type Identity } from '../../net/replica/identity.ts'
-import { openPeerCache } from '../../net/replica/peer-cache.ts'
-import { createNetwork } from '../../net/replica/network.ts'
-import { parseJoin, type Join } from '../../core/trust/join-string.ts'
-import type { NodeConfig } from '../../host/config/schema.ts'
-import { BoundedClock } from '../../net/replica/bounded-clock.ts'
-import { alloc, equal, fromText } from '../../core/base/bytes.ts'
-import { hash } from '../../core/trust/hash.ts'
-import { keyPairFromSeed, type KeyPair } from '../../core/trust/keys.ts'
-import { Keyring } from '../../core/trust/private/keyring.ts'
-import { isOtaError, OtaError } from '../../core/base/errors.ts'
-import type { InviteFile } from '../../core/records/signer-exchange.ts'
-import { checkInvite } from '../../core/trust/invites.ts'
-import { joinOfInvite, readInvite } from '../../core/trust/z32-file.ts'
 import { readHomeNetwork } from '../../net/offline/read-trust-state.ts'
+import { BoundedClock } from '../../net/replica/bounded-clock.ts'
+import { openKeyPair, type Identity } from '../../net/replica/identity.ts'
+import { createNetwork, openPeerCache } from '../../net/replica/network.ts'
+import type { Own } from '../../net/replica/replication.ts'
 import { saveKeyBackup } from '../identity/key-backup.ts'
 import { openHomeIdentity, repairIdentity } from '../identity/open-identity.ts'
 import { dialEnvironment } from './dial-environment.ts'
 import { openHomeAuthority, openUnrepairedAuthority } from './open-authority.ts'
-import type { Own } from '../../net/replica/replication.ts'
 
 /** The configuration, identity and trust state that a daemon or seeder starts from. */
 export interface DaemonContext {
@@ -226,4 +228,19 @@ async function loadInvite(
     const hint = error.hint ?? 'ask for the file again: ota-publish invite'
     throw new OtaError('CONFIG_INVALID', error.message, { hint, cause: error })
   }
+}
+
+/** The returned disk also has the files that could not be written. Throws `LOCKED`. */
+export async function withMigratedHome(
+  context: DaemonContext,
+  { hooks }: LocalApp
+): Promise<DaemonContext> {
+  const disk = overlayDisk(context.disk)
+  const lock = await takeLock(join(context.home, 'lock'))
+  try {
+    await migrateHome(disk, context.home, { hasBeforeHook: hooks.before !== null })
+  } finally {
+    lock.close()
+  }
+  return { ...context, disk }
 }

@@ -1,9 +1,12 @@
 /** The `doctor` checks of the machine and home, as pure functions of the gathered facts. */
-import { shellQuote } from '../../core/base/shell.ts'
-import { replacedNodeText } from '../../host/launcher/running-node.ts'
 import { relative } from 'node:path'
-import type { MachineFacts, PathPermissions } from './inspect-machine.ts'
+import { toText } from '../../core/base/bytes.ts'
+import { orNull } from '../../core/base/errors.ts'
+import { shellQuote } from '../../core/base/format-text.ts'
+import type { Disk } from '../../core/base/ports.ts'
 import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
+import { replacedNodeText } from '../../host/launcher/running-node.ts'
+import type { MachineFacts, PathPermissions } from './inspect-machine.ts'
 
 /** The operator's policy. A missing capability fails the check if it is set to `require`. */
 export interface DoctorPolicy {
@@ -176,4 +179,27 @@ function checkRollback({ previous, running }: MachineFacts): Finding {
     text,
     'fix this now: the running version cannot be rolled back'
   )
+}
+
+/** The files that start with the version of the data, on Linux and on macOS. */
+const versionFiles = ['tzdata.zi', '+VERSION']
+const versionBytes = 32
+
+/** Finds nothing if either version is unknown. */
+export async function checkZoneData(
+  disk: Pick<Disk, 'readAt'>,
+  folder = '/usr/share/zoneinfo',
+  own = process.versions['tz']
+): Promise<readonly Finding[]> {
+  for (const name of versionFiles) {
+    const start = await orNull(() => disk.readAt(`${folder}/${name}`, 0, versionBytes))
+    const system = start && /^(?:# version )?(\d{4}[a-z]+)/.exec(toText(start))?.[1]
+    if (!system || own === undefined) continue
+    const subject = `Node's time zone data (${own})`
+    if (own >= system) return [finding('zones', 'ok', `${subject} is not older than the system's`)]
+    const text = `${subject} is older than the system's (${system}): schedules and maintenance windows are wrong in a zone whose rules have changed since`
+    const next = 'upgrade Node, or the Upswell package that includes it, and restart the service'
+    return [finding('zones', 'warn', text, next)]
+  }
+  return []
 }

@@ -1,15 +1,14 @@
 /** The `doctor` checks of daemon, clock, trust, feeds, peers, mirrors and slot. */
-import { HOUR, MINUTE } from '../../core/base/units.ts'
-import { maxClockSkewMs as aheadMsMax } from '../../core/evidence/offer-results.ts'
-import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { signedDateMs } from '../../core/trust/queries/signed-date.ts'
-import { formatTime } from '../../host/system/date-time.ts'
-import { formatDuration } from '../../core/base/quantities.ts'
 import { VERSION } from '../../core/base/package-version.ts'
+import { formatDuration } from '../../core/base/quantities.ts'
+import { HOUR, MINUTE } from '../../core/base/units.ts'
+import { maxClockSkewMs as aheadMsMax } from '../../core/evidence/gossip-interface.ts'
+import { renewalPeriodMs, signedDateMs } from '../../core/trust/queries/trust-dates.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
-import type { NodeStatus } from '../status/node-status.ts'
-import { renewalPeriodMs } from '../../core/trust/queries/expiry.ts'
 import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
+import { formatTime } from '../../host/system/date-time.ts'
+import type { NodeStatus } from '../status/node-status.ts'
 
 /** Gathered from the daemon, or from the home's files if none is running. */
 export interface NetworkFacts {
@@ -192,4 +191,22 @@ export function checkSlot({ slot: view, cloned }: NodeStatus): Finding {
   }
   const state = view.state === 'refused' ? 'fail' : 'warn'
   return finding('slot', state, `${name} does not count: ${view.reason}`, 'ask for a new invite')
+}
+
+/** Null if the node uses no DHT, or does not know yet. */
+export function checkDht({ reachesDht, hasTcpPeer, whyNoPeers }: NodeStatus): Finding | null {
+  if (typeof reachesDht !== 'boolean') return null
+  if (reachesDht) return finding('dht', 'ok', 'the DHT is reachable')
+  if (hasTcpPeer === true)
+    return finding(
+      'dht',
+      'ok',
+      'the DHT is not needed: it is unreachable, but a TCP peer is connected'
+    )
+  if (whyNoPeers?.cause === 'ipv6')
+    return finding('dht', 'warn', whyNoPeers.text, whyNoPeers.remedy)
+  const text = 'the DHT is unreachable, so only peers with a known address can be found'
+  const remedy =
+    'allow outbound UDP and DNS, check --bootstrap, or pass a tcp:// address to --peers; on a closed network, pass --bootstrap none --peers HOST:PORT#KEY to setup'
+  return finding('dht', 'warn', text, remedy)
 }

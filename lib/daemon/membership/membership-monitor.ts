@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { alloc, equal, fromText, toText } from '../../core/base/bytes.ts'
-import { maxClockSkewMs } from '../../core/evidence/offer-results.ts'
+import { maxClockSkewMs } from '../../core/evidence/gossip-interface.ts'
 import { decodeMembership, type Membership } from '../../core/records/authority/membership.ts'
 import { checkInvite, claimSlot } from '../../core/trust/invites.ts'
 import { toZ32 } from '../../core/trust/z32.ts'

@@ -8,7 +8,7 @@ import { refusals } from '../../core/trust/queries/release-permission.ts'
 import type { AppAlarm } from './app-health.ts'
 import type { NodeDeps, NodeOptions } from './dependencies.ts'
 import type { EventPublisher } from './event-publisher.ts'
-import { ExpiryReminder } from '../../core/trust/queries/expiry.ts'
+import { ExpiryReminder } from '../../core/trust/queries/trust-dates.ts'
 import { artifactIndex } from '../../core/records/authority/platforms.ts'
 
 export interface AlarmMonitorDeps {

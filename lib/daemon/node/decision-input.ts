@@ -1,36 +1,47 @@
 import type { Bytes } from '../../core/base/bytes.ts'
-import { failedRollbackOf } from '../../core/cutover/failure-state.ts'
-import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
+import { isBefore, isRestartOp } from '../../core/cutover/edges/operation.ts'
 import { canShadowEarly } from '../../core/cutover/edges/pre-install-check.ts'
+import { failedRollbackOf } from '../../core/cutover/failure-state.ts'
 import { requestedRetries } from '../../core/cutover/quarantine.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
+import { probeFault, type PartFault } from '../../core/records/node-faults.ts'
 import { metricsOf } from '../../core/rollout/plan/gate-extensions.ts'
+import { tierThresholds } from '../../core/rollout/progress/responsibility.ts'
 import { absentFor } from '../../core/rollout/reporting/absence.ts'
 import type {
   DecideInput,
   EraFacts,
+  Health,
   MetricMeasurements,
   NodeFacts
 } from '../../core/rollout/state/input.ts'
 import type { RolloutMemory } from '../../core/rollout/state/memory.ts'
-import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
-import type { NodeOptions, NodeDeps } from './dependencies.ts'
 import { clockErrorMs } from '../../net/replica/bounded-clock.ts'
 import { measuredSinceMs } from '../../net/replica/metric-history.ts'
+import { hasStatementsOf } from '../../net/replica/network.ts'
+import { appHealth, unexplainedFailure } from './app-health.ts'
+import type { NodeDeps, NodeOptions } from './dependencies.ts'
 import type { DataFacts } from './installed-formats.ts'
-import type { PersistedState } from './persisted-state.ts'
 import {
-  decodeIds,
   buildOperatorPolicy,
+  decodeIds,
   type IneligibleRelease,
   type OperatorOverrides
 } from './operator/overrides.ts'
-import { withProbeDoubt } from './probe-doubt.ts'
-import { appHealth, unexplainedFailure } from './app-health.ts'
-import { hasStatementsOf } from '../../net/replica/network.ts'
-import { tierThresholds } from '../../core/rollout/progress/responsibility.ts'
+import type { PersistedState } from './persisted-state.ts'
+
+/**
+ * While another instance answers the probes, their success says nothing about the release, so the node
+ * reports none. Exits and the failures of other probes are still the app's own.
+ */
+export function withProbeDoubt(health: Health | null, parts?: readonly PartFault[]): Health | null {
+  if (probeFault(parts) === undefined) return health
+  const known = { loopedMs: null, isBad: false, ...health, isUnprobed: true }
+  return known.isBad || known.loopedMs !== null ? known : { ...known, isUndecided: true }
+}
 
 /** The node state that a rollout decision reads. */
 export interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {

@@ -18,17 +18,17 @@ import { nextDueMs, type Schedule } from '../../core/records/ota-json/schedule.t
 import {
   runFaults,
   shortName,
+  type RunningProcesses,
   type RunRecord,
   type SharedProcess,
   type SharedProcesses
-} from '../../core/records/shared-processes.ts'
+} from '../../core/records/process-status.ts'
 import { isSelected } from '../../host/deploy/spec/processes.ts'
 import type { ProcessSpec } from '../../host/deploy/spec/runspec-format.ts'
 import { isRunning, type ProcessMonitor } from '../../host/deploy/supervisor/process-monitor.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import { processFaults, processRows, type ProcessFacts, type ProcessRow } from './process-status.ts'
 import { runningProcesses } from './running-processes.ts'
-import type { RunningProcesses } from '../../core/records/running-processes.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 
 /** A server keeps its processes through a pause in service of this length, as in a handover. */

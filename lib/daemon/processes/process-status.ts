@@ -2,7 +2,7 @@
 import { MINUTE } from '../../core/base/units.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import { mainProcess } from '../../core/records/ota-json/process-names.ts'
-import type { RunRecord } from '../../core/records/shared-processes.ts'
+import type { RunRecord } from '../../core/records/process-status.ts'
 import {
   isSelected,
   selectedProcesses,

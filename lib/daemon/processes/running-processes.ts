@@ -1,6 +1,6 @@
 /** Lists what the launcher runs beside the main process, of any release. */
 import { SECOND } from '../../core/base/units.ts'
-import type { RunningProcess, RunningProcesses } from '../../core/records/running-processes.ts'
+import type { RunningProcess, RunningProcesses } from '../../core/records/process-status.ts'
 import { isAlive } from '../../host/deploy/supervisor/process-monitor.ts'
 import type { ProcessView } from '../../host/launcher/types.ts'
 

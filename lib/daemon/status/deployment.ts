@@ -1,34 +1,58 @@
 /** Reports how the app is deployed: its user, limits, parameters, last shadow and failures. */
-import type { DataCopy } from '../../host/deploy/state/copy-store.ts'
-import type { UncleanStopsView } from '../../core/cutover/edges/unclean-stops.ts'
 import type { Disk } from '../../core/base/ports.ts'
-import { readRunSpec } from '../../host/deploy/spec/runspec.ts'
-import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
-import { appliedLimits } from '../../host/deploy/supervisor/applied-limits.ts'
+import type { UncleanStopsView } from '../../core/cutover/edges/unclean-stops.ts'
+import type { ReportedFailure } from '../../core/records/failure-report.ts'
+import type { Probe } from '../../core/records/ota-json/probes.ts'
+import { mainProcess } from '../../core/records/ota-json/process-names.ts'
+import type { LocalProcess } from '../../core/rollout/analysis/coverage.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
 import { limitsWarning } from '../../host/container/cgroups.ts'
-import type { CommandPhase } from '../../host/deploy/install/release-command.ts'
+import type { Deployer } from '../../host/deploy/deployer.ts'
+import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
 import type { Home } from '../../host/deploy/home/home.ts'
-import type { LimitsView } from '../../host/sandbox/privileges/limits.ts'
+import type { CommandPhase } from '../../host/deploy/install/release-command.ts'
+import { runners, type RunnerStatus } from '../../host/deploy/runners/registry.ts'
+import type { SettingsView } from '../../host/deploy/settings-handover.ts'
+import { formatShadowReport, readShadowReport } from '../../host/deploy/shadow/report.ts'
+import { ignoresArguments } from '../../host/deploy/spec/local-arguments.ts'
+import { isSelected, selectedProcesses } from '../../host/deploy/spec/processes.ts'
+import type { RunSpec } from '../../host/deploy/spec/runspec-format.ts'
+import { readRunSpec } from '../../host/deploy/spec/runspec.ts'
+import type { DataCopy } from '../../host/deploy/state/copy-store.ts'
+import type { UnfollowedHook } from '../../host/deploy/state/final-hook.ts'
+import { appliedLimits } from '../../host/deploy/supervisor/applied-limits.ts'
+import type { ProcessMonitor } from '../../host/deploy/supervisor/process-monitor.ts'
+import type { Kill } from '../../host/launcher/kill-log.ts'
 import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
-import { readShadowReport, formatShadowReport } from '../../host/deploy/shadow/report.ts'
+import type { LimitsView } from '../../host/sandbox/privileges/limits.ts'
+import { readLastRegressions } from '../node/analysis/last-regression.ts'
+import type { ProcessRow } from '../processes/process-status.ts'
 import { readActiveParams, type ActiveParams } from './app-params.ts'
 import { checkFailures } from './broken-checks.ts'
 import { detailLines, type ShownFailure } from './failure-details.ts'
-import { localProcesses } from './local-processes.ts'
-import type { LocalProcess } from '../../core/rollout/analysis/coverage.ts'
-import { toZ32 } from '../../core/trust/z32.ts'
-import { readLastRegressions } from '../node/analysis/last-regression.ts'
-import { runners, type RunnerStatus } from '../../host/deploy/runners/registry.ts'
-import type { SettingsView } from '../../host/deploy/settings-handover.ts'
-import type { RunSpec } from '../../host/deploy/spec/runspec-format.ts'
-import type { ProcessRow } from '../processes/process-status.ts'
-import { isSelected } from '../../host/deploy/spec/processes.ts'
-import { mainProcess } from '../../core/records/ota-json/process-names.ts'
-import { ignoresArguments } from '../../host/deploy/spec/local-arguments.ts'
-import type { UnfollowedHook } from '../../host/deploy/state/final-hook.ts'
-import type { Kill } from '../../host/launcher/kill-log.ts'
-import type { Deployer } from '../../host/deploy/deployer.ts'
-import type { ReportedFailure } from '../../core/records/failure-report.ts'
+
+/** `alive` asks only that the process keeps running. */
+const asksApp = ({ tag }: Probe): boolean => tag !== 'alive'
+
+/** The processes of the installed release, without those that only other nodes run. */
+export function localProcesses({
+  spec,
+  view
+}: Pick<ProcessMonitor, 'spec' | 'view'>): readonly LocalProcess[] {
+  if (spec === null || spec.argv.length === 0) return []
+  const further = selectedProcesses(spec)
+    .filter(
+      ({ name, servers, schedule }) =>
+        servers === 'all' || schedule !== null || view.elected.includes(name)
+    )
+    .map(({ name, health, schedule }) => ({
+      name,
+      hasProbe: health !== undefined && asksApp(health.probe),
+      isScheduled: schedule !== null
+    }))
+  const main = { name: mainProcess, hasProbe: spec.probes.some(asksApp), isScheduled: false }
+  return isSelected(spec, mainProcess) ? [main, ...further] : further
+}
 
 /** The `machine` field of the status response. */
 export interface DeploymentView extends RunnerStatus {

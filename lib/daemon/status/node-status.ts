@@ -1,15 +1,16 @@
-import type { MirrorView } from '../../net/feed/mirror/mirror-set.ts'
-import type { TcpPeerFailure } from '../../net/gossip/tcp/tcp-dialler.ts'
-import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
+/** The response to `GET /status` on the control socket, and what commands read from it. */
 import type { Outlook, Problem } from '../../core/problems/types.ts'
-import type { StatusView } from '../node/views/views.ts'
 import type { Measurements } from '../../core/records/measurement.ts'
-import type { BehindView } from './newer-release.ts'
-import type { DeploymentView } from './deployment.ts'
-import type { SelfUpdateView } from './self-update-view.ts'
-import type { ConfigMistake } from './local-notices.ts'
-import type { SlotView } from './invite-slot.ts'
+import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
+import type { MirrorView } from '../../net/feed/mirror/mirror-set.ts'
 import type { NoPeersCause } from '../../net/gossip/discovery/no-peers.ts'
+import type { TcpPeerFailure } from '../../net/gossip/tcp/tcp-dialler.ts'
+import type { StatusView } from '../node/views/views.ts'
+import type { DeploymentView } from './deployment.ts'
+import type { SlotView } from './invite-slot.ts'
+import type { ConfigMistake } from './local-notices.ts'
+import type { BehindView } from './newer-release.ts'
+import type { SelfUpdateView } from './self-update-view.ts'
 
 /** The response to `GET /status` on the control socket. */
 export interface NodeStatus extends StatusView {
@@ -53,4 +54,27 @@ export interface NodeStatus extends StatusView {
   readonly measurements?: Measurements | undefined
   /** Null if self-update is not configured. */
   readonly self?: SelfUpdateView | null
+}
+
+/** Whether a first install has been reported as too slow, and is left to finish. */
+export function isStartingLate({ running, state, next, quarantine }: StatusView): boolean {
+  const hasFailed = quarantine.some(({ release }) => release === next?.release)
+  return running === null && state === 'cutover' && hasFailed
+}
+
+/** Whether the installed release is in use: a healthy process or service, or the files of a data release. */
+export function isServing({ running, state, app, machine }: NodeStatus): boolean {
+  if (running === null || state === 'cutover' || state === 'back') return false
+  if (machine?.service !== undefined) return machine.service.health === 'well'
+  return machine?.data !== undefined || app?.health === 'well'
+}
+
+/** The rollout looks stalled while every member waits for its hook. */
+export function awaitsPlannedSwitch(view: Omit<NodeStatus, 'slot'>): boolean {
+  const { rollout, faults, isSwitchPlanned, worst } = view
+  if (rollout === null || rollout.aborted || rollout.failed > 0 || worst === 'PAUSED') return false
+  const planned = faults?.plannedSwitch
+  const own = planned?.release === rollout.release ? planned.state : null
+  if (rollout.phase === 'stalled') return own !== null || isSwitchPlanned === true
+  return rollout.phase === 'filling' && (own === 'held' || own === 'due')
 }

@@ -9,9 +9,8 @@ import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
-import { awaitsPlannedSwitch } from './planned-switch.ts'
+import { awaitsPlannedSwitch, type NodeStatus } from './node-status.ts'
 import { reportedFacts, rolloutFacts } from './own-problems.ts'
-import type { NodeStatus } from './node-status.ts'
 
 interface Sources {
   readonly trustState: TrustState

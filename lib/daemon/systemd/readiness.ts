@@ -7,8 +7,7 @@ import { callDaemon } from '../../net/control/client.ts'
 import { socketPath } from '../../host/launcher/socket-path.ts'
 import { systemPath } from '../../host/sandbox/jail/system-mounts.ts'
 import { runBounded } from '../../host/system/run-bounded.ts'
-import { isServing } from '../status/app-state.ts'
-import type { NodeStatus } from '../status/node-status.ts'
+import { isServing, type NodeStatus } from '../status/node-status.ts'
 
 const pollMs = 500
 /** An app that cannot start must not block the boot, and its node must stay up to get a fix. */

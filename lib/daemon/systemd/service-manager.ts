@@ -1,13 +1,17 @@
 /** The system's programs that `setup` runs: systemctl, journalctl and useradd. */
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
-import { OtaError, orNull } from '../../core/base/errors.ts'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { fromText, toText } from '../../core/base/bytes.ts'
+import { isOtaError, orNull, OtaError } from '../../core/base/errors.ts'
+import type { Disk } from '../../core/base/ports.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { findProgram, systemPath } from '../../host/sandbox/jail/system-mounts.ts'
 import { findUser } from '../../host/sandbox/privileges/app-user.ts'
 import { runBounded } from '../../host/system/run-bounded.ts'
 import { installedServices, unitFolder } from './installed-services.ts'
-import { isUnitOf } from './unit-files.ts'
+import { isUnitOf, type UnitFile } from './unit-files.ts'
 
 /** A restart waits for the app's `stop.timeout`, which is at most an hour. */
 const commandMs = 65 * MINUTE
@@ -97,4 +101,31 @@ async function runTool(argv: readonly string[], signal?: AbortSignal): Promise<s
   throw new OtaError('HOST_UNSUPPORTED', `"${argv.join(' ')}" failed: ${reason}`, {
     hint: 'remove the cause, then run the same command again'
   })
+}
+
+/** The command that runs this installation's `ota-node`. */
+export const ownProgram: readonly string[] = [
+  process.execPath,
+  fileURLToPath(new URL('../../../bin/ota-node.js', import.meta.url))
+]
+
+/** The text of an installed unit, or null. */
+export async function readUnit(disk: Disk, folder: string, file: string): Promise<string | null> {
+  const bytes = await disk.read(join(folder, file))
+  return bytes === null ? null : toText(bytes)
+}
+
+export async function writeUnit(disk: Disk, folder: string, unit: UnitFile): Promise<void> {
+  const path = join(folder, unit.file)
+  try {
+    await disk.makeFolder(folder, 0o755)
+    await disk.writeDurable(path, fromText(unit.text))
+    await disk.chmod(path, 0o644)
+  } catch (cause) {
+    if (!isOtaError(cause, 'NO_PERMISSION')) throw cause
+    throw new OtaError('NO_PERMISSION', `${path} cannot be written`, {
+      hint: 'run as root, or print the unit with --dry-run and install it manually',
+      cause
+    })
+  }
 }

@@ -8,9 +8,8 @@ import { errorMessage } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
 import { realDisk } from '../../host/system/disk.ts'
 import { readUnits, unitFolder } from './installed-services.ts'
-import { serviceOf, systemctl } from './service-manager.ts'
+import { readUnit, serviceOf, systemctl, writeUnit } from './service-manager.ts'
 import { databaseUnits, orderLines, serviceFile } from './unit-files.ts'
-import { readUnit, writeUnit } from './write-units.ts'
 
 export interface OrderedNode {
   /** The instance name in `ota-node@NAME.service`. */

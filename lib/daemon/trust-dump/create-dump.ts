@@ -7,7 +7,7 @@ import type { KnownTrust, KnownRelease } from '../../core/trust/state/known-stat
 import { formatJoin } from '../../core/trust/join-string.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import { authorityDigest, liveIds } from '../../core/trust/queries/state-digest.ts'
-import { signedDateMs } from '../../core/trust/queries/signed-date.ts'
+import { signedDateMs } from '../../core/trust/queries/trust-dates.ts'
 import { conflictingReleases } from '../../core/trust/state/release-order.ts'
 import {
   isLifted,

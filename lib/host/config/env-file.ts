@@ -4,10 +4,10 @@ import { dirname, resolve } from 'node:path'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { decodeUserText } from '../../core/base/user-text.ts'
 import { textProblem } from '../../core/base/command-limits.ts'
+import { envFileVariablesMax, userFileBytesMax } from '../../core/base/limits.ts'
 import { isReservedEnv, pathPlaceholders } from '../../core/records/ota-json/commands.ts'
 import { readBounded } from '../system/read-bounded.ts'
 import { isOtaError } from '../../core/base/errors.ts'
-import { envFileVariablesMax, userFileBytesMax } from '../../core/base/limits.ts'
 import { continuesSecret } from './wrapped-secret.ts'
 
 /** These never quote a value or a malformed line, either of which may be a secret. */

@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path'
 import * as v from 'valibot'
 import { OtaError } from '../../core/base/errors.ts'
 import { showHidden } from '../../core/base/user-text.ts'
-import { suggest } from '../../core/base/suggest.ts'
+import { suggest } from '../../core/base/format-text.ts'
 import { commandProblems } from './check-commands.ts'
 import { inlineWarning, readEnvFile, type EnvFile } from './env-file.ts'
 import {

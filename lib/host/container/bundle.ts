@@ -9,9 +9,9 @@ import {
   hostAddress,
   nameServerAddress,
   hostNames
-} from '../../core/base/container-addresses.ts'
+} from '../../core/base/addresses.ts'
 import { readLimit } from '../system/proc.ts'
-import { findInRoot, readInRoot } from './image-root.ts'
+import { findInRoot, readInRoot, resolveUser } from './image-root.ts'
 import {
   bundleFolder,
   containerId,
@@ -24,12 +24,11 @@ import { useLayer, type Layer } from './layer.ts'
 import { mountOverlay } from './overlay.ts'
 import { markForRescue } from './rescue.ts'
 import { runtimeConfig } from './runtime-config.ts'
-import { resolveUser } from './user.ts'
 import { mountVolumes } from './volumes.ts'
 import { deniedToContainer } from './permissions.ts'
-import type { Command } from '../sandbox/privileges/app-environment.ts'
+import type { Command } from '../sandbox/privileges/app-user.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
-import { containerPaths } from '../../core/records/image/container-paths.ts'
+import { containerPaths } from '../../core/records/image/types.ts'
 
 /** Waits for the command, and meanwhile for any orphan. `exit` keeps the shell from using `exec`. */
 const shellInit = ['/bin/sh', '-c', '"$@"; exit', 'init']

@@ -9,13 +9,12 @@ import {
 import { nullIfMissing } from '../system/disk.ts'
 import { readStat } from '../system/proc.ts'
 import { runBounded, type CommandResult, type RunBounds } from '../system/run-bounded.ts'
-import { signalGroup } from '../system/signal-group.ts'
-import { helperEnv } from './helper.ts'
+import { signalGroup } from '../system/deliver-signal.ts'
+import { containerCommand, helperEnv } from './helper.ts'
 import { bundleFolder, containerId, type ContainerJob, type ContainerName } from './job.ts'
 import { removeContainer } from './remove.ts'
 import { runtimeArgv } from './runtime.ts'
-import type { Environment } from '../sandbox/privileges/app-environment.ts'
-import { containerCommand } from './starter-command.ts'
+import type { Environment } from '../sandbox/privileges/app-user.ts'
 
 /** Runs a command in a new container, and removes that. */
 export async function runInContainer(

@@ -5,7 +5,7 @@ import { enforceable, isUnified } from './cgroups.ts'
 import type { BindMount } from './job.ts'
 import { cgroupsPath } from './runtime.ts'
 import { seccompProfile } from './seccomp.ts'
-import type { ContainerUser } from './user.ts'
+import type { ContainerUser } from './image-root.ts'
 import {
   basicCapabilities,
   dockerCapabilities,

@@ -5,24 +5,61 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, existsSync, mkdirSync, readFileSync, writeSync } from 'node:fs'
-import { join } from 'node:path'
-import { MINUTE, SECOND } from '../../core/base/units.ts'
+import {
+  accessSync,
+  closeSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  statfsSync,
+  writeSync
+} from 'node:fs'
+import { dirname, join } from 'node:path'
+import { MIB, MINUTE, SECOND } from '../../core/base/units.ts'
+import { ignoreDebugSignal } from '../system/debug-signal.ts'
+import { waitForLock } from '../system/file-lock.ts'
 import { readChildren } from '../system/proc.ts'
-import { bestEffort } from '../system/system-errors.ts'
+import { bestEffort, errnoOf } from '../system/system-errors.ts'
 import { createBundle, refreshEras } from './bundle.ts'
 import { limitsWarning } from './cgroups.ts'
-import { appVariables } from './starter-command.ts'
-import { ignoreDebugSignal } from '../system/debug-signal.ts'
-import { helperEnv, runHelper } from './helper.ts'
-import { bundleFolder, containerId, runtimeFolder, type ContainerJob } from './job.ts'
-import { keepLayersInMemory } from './memory-layers.ts'
+import { appVariables, helperEnv, runHelper } from './helper.ts'
+import { bundleFolder, containerId, layersFolder, runtimeFolder, type ContainerJob } from './job.ts'
 import { lockPath, removeLocked } from './remove.ts'
 import { runtimeArgv } from './runtime.ts'
 import { signalContainer, signalNumber } from './signals.ts'
 import { relayStreams, type StreamRelay } from './stream-relay.ts'
-import { adoptOrphans, tryWait, type ExitStatus } from './syscalls.ts'
-import { waitForLock } from '../system/file-lock.ts'
+import { adoptOrphans, mountTmpfs, tryWait, type ExitStatus } from './syscalls.ts'
+
+/** Room for the metadata layer of a large image, which is built again after each boot. */
+const needed = { bytes: 64 * MIB, inodes: 10_000 }
+
+/**
+ * If the home is full or read-only, covers the folder of the layers with a tmpfs, and returns true.
+ * Call it in a mount namespace that ends with the container.
+ */
+function keepLayersInMemory(home: string): boolean {
+  const folder = dirname(layersFolder(home))
+  if (!existsSync(folder) || (isWritable(folder) && hasRoom(folder))) return false
+  mountTmpfs(folder)
+  return true
+}
+
+function isWritable(folder: string): boolean {
+  try {
+    accessSync(folder, constants.W_OK)
+    return true
+  } catch (error) {
+    if (errnoOf(error) !== 'EROFS') throw error
+    return false
+  }
+}
+
+/** Root may use the reserved blocks. A file system without a limit reports a total of zero. */
+function hasRoom(folder: string): boolean {
+  const { bsize, blocks, bfree, files, ffree } = statfsSync(folder)
+  return (blocks === 0 || bfree * bsize >= needed.bytes) && (files === 0 || ffree >= needed.inodes)
+}
 
 const forwarded = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const
 /** The signals that end this process without a core dump. */

@@ -4,19 +4,48 @@ import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'
-import { MINUTE } from '../../core/base/units.ts'
+import { diskMarginBytes } from '../../core/base/limits.ts'
+import { formatSize, MINUTE } from '../../core/base/units.ts'
+import { containerPaths, volumesFolder } from '../../core/records/image/types.ts'
+import { listFiles } from '../system/app-files.ts'
+import { waitForLock } from '../system/file-lock.ts'
+import { freeDiskBytes, isAccessible, syncPathSync, unlessGone } from '../system/files.ts'
 import { errnoOf } from '../system/system-errors.ts'
 import { helperEnv } from './helper.ts'
-import { findInRoot } from './image-root.ts'
-import { runtimeFolder } from './job.ts'
-import type { BindMount, ContainerJob } from './job.ts'
+import { findInRoot, type ContainerUser } from './image-root.ts'
+import { runtimeFolder, type BindMount, type ContainerJob } from './job.ts'
 import { findRescued, findUnrescued, removeDeep } from './rescue.ts'
-import { requireRoomFor } from './volume-room.ts'
 import { bindMount } from './syscalls.ts'
-import type { ContainerUser } from './user.ts'
-import { waitForLock } from '../system/file-lock.ts'
-import { syncPathSync } from '../system/files.ts'
-import { containerPaths, volumesFolder } from '../../core/records/image/container-paths.ts'
+
+const blockBytes = 512
+
+/** Throws `NO_SPACE` if the state is on another disk than the home, and cannot take those files. */
+export async function checkRoomForVolumes(
+  home: string,
+  state: string,
+  volumes: readonly string[]
+): Promise<void> {
+  const stats = await unlessGone(fs.promises.stat(state))
+  if (stats === null || stats.dev === (await fs.promises.stat(home)).dev) return
+  const sources: string[] = []
+  for (const path of volumes) {
+    if (await isAccessible(join(state, volumesFolder, path))) continue
+    const source = (await findUnrescued(home, path)) ?? (await findRescued(home, path))
+    if (source !== null) sources.push(source)
+  }
+  if (sources.length > 0) await requireRoomFor(sources, state)
+}
+
+/** Throws `NO_SPACE` unless a copy of the folders would leave the margin free on the disk of `into`. */
+async function requireRoomFor(folders: readonly string[], into: string): Promise<void> {
+  let need = diskMarginBytes
+  for (const folder of folders)
+    for await (const { stats } of listFiles(folder)) need += stats.blocks * blockBytes
+  const have = await freeDiskBytes(into)
+  if (have >= need) return
+  const text = `moving the container's files into a volume needs ${formatSize(need)} of free disk, and the disk of state/live has ${formatSize(have)}`
+  throw new OtaError('NO_SPACE', text)
+}
 
 const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = fs.constants
 const seedTimeoutMs = 10 * MINUTE

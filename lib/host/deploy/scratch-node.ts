@@ -17,7 +17,7 @@ import { Launcher } from '../launcher/launcher.ts'
 import { listPidFiles } from '../launcher/pid-files.ts'
 import type { OutputListener } from '../launcher/types.ts'
 import { findTagged, signalEach } from '../system/process-tag.ts'
-import { signalGroup } from '../system/signal-group.ts'
+import { signalGroup } from '../system/deliver-signal.ts'
 import { Deployer } from './deployer.ts'
 import type { DeployerOptions } from './deployer-options.ts'
 

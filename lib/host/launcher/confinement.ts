@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { isOtaError } from '../../core/base/errors.ts'
 import type { Log } from '../../core/base/ports.ts'
-import { containerCommand } from '../container/starter-command.ts'
+import { containerCommand } from '../container/helper.ts'
 import { containerOomCause, removeAbandoned, removeContainer } from '../container/remove.ts'
 import {
   removeCgroup,

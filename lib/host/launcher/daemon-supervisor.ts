@@ -7,7 +7,7 @@ import { runningNode } from './running-node.ts'
 import type { DaemonSelector } from './self-update/daemon-selector.ts'
 import { removePidFile, writePidFile } from './pid-files.ts'
 import { isSystemError } from '../system/system-errors.ts'
-import { signalGroup } from '../system/signal-group.ts'
+import { signalGroup } from '../system/deliver-signal.ts'
 
 /** Exit codes that a restart cannot fix: invalid config, unsupported era. */
 const finalCodes: readonly number[] = [2, 40]

@@ -3,7 +3,7 @@
  * not forward. They are the denials that name a destination address, with the jumps and exceptions
  * that lead to them. A policy or general denial is left out: it keeps the host from being a router.
  */
-import { gatewayLinks, outboundSubnet } from '../../core/base/container-addresses.ts'
+import { gatewayLinks, outboundSubnet } from '../../core/base/addresses.ts'
 
 /** The rules of each chain of a table, without the chain's name. */
 export type Chains = ReadonlyMap<string, readonly string[]>

@@ -1,7 +1,7 @@
 /** Keeps the rules of a container's gateway in step with the host's firewall. */
 import { spawn } from 'node:child_process'
 import { text } from 'node:stream/consumers'
-import { gatewayLinks } from '../../core/base/container-addresses.ts'
+import { gatewayLinks } from '../../core/base/addresses.ts'
 import { noop } from '../../core/base/noop.ts'
 import { findProgram, systemPath } from '../sandbox/jail/system-mounts.ts'
 import { selectIptablesRules, selectNftRules, type ForwardRules } from './forward-rules.ts'

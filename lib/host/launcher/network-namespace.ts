@@ -12,9 +12,9 @@ import {
   proxyAddress,
   hostAddress,
   nameServerAddress
-} from '../../core/base/container-addresses.ts'
+} from '../../core/base/addresses.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
-import { signalGroup } from '../system/signal-group.ts'
+import { signalGroup } from '../system/deliver-signal.ts'
 import type { Isolation } from '../../core/records/image/isolation.ts'
 
 /** Containers have addresses in 169.254.64.0/18. Link-local ones cannot hide a remote host, and clouds use others. */

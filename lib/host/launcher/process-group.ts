@@ -4,7 +4,7 @@ import { listPids, readStat } from '../system/proc.ts'
 import { removePidFile, listPidFiles, type StopOptions } from './pid-files.ts'
 import type { KillListener } from './kill-log.ts'
 import { ProcessTree } from './process-tree.ts'
-import { signalGroup } from '../system/signal-group.ts'
+import { signalGroup } from '../system/deliver-signal.ts'
 
 const pollMs = 10
 /** A process in uninterruptible I/O can outlast SIGKILL. */

@@ -1,9 +1,8 @@
 import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { deliver, deliverToEach } from '../system/deliver-signal.ts'
+import { deliver, deliverToEach, signalGroup } from '../system/deliver-signal.ts'
 import { listPids, readChildren, readStat, runningSince } from '../system/proc.ts'
 import { isRunningWithTag, signalEach } from '../system/process-tag.ts'
-import { signalGroup } from '../system/signal-group.ts'
 import { actsOn, catches, scriptHasKill } from '../system/signal-role.ts'
 
 const pollMs = 20

@@ -10,7 +10,7 @@ import {
   recordExit
 } from '../../core/cutover/restart-backoff.ts'
 import { openOutputPipes } from '../system/output-pipes.ts'
-import { signalGroup } from '../system/signal-group.ts'
+import { signalGroup } from '../system/deliver-signal.ts'
 import { AppChannel } from './app-channel.ts'
 import { openAppNetwork } from './app-network.ts'
 import type {

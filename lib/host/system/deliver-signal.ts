@@ -4,6 +4,7 @@
  */
 import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { errorCode } from '../../core/base/errors.ts'
 import { readChildren, readProc, runningSince } from './proc.ts'
 import { signalEach } from './process-tag.ts'
 import {
@@ -105,4 +106,16 @@ function isRunning(pid: number): boolean {
 /** A suspended process cannot handle a signal. */
 function isSuspended(pid: number): boolean {
   return /^State:\s+T/m.test(readProc(`${pid}/status`))
+}
+
+/** Signals a process group. Returns false if it is gone or now belongs to another user. */
+export function signalGroup(pid: number, signal: NodeJS.Signals | 0): boolean {
+  try {
+    process.kill(-pid, signal)
+    return true
+  } catch (error) {
+    const code = errorCode(error)
+    if (code === 'ESRCH' || code === 'EPERM') return false
+    throw error
+  }
 }

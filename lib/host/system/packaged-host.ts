@@ -1,4 +1,8 @@
-/** Recognises the hosts whose executable is not a plain Node. */
+/**
+ * Tells what this program runs on: Linux or another system, and a plain Node or a packaged executable
+ * such as Electron.
+ */
+import { OtaError } from '../../core/base/errors.ts'
 
 export function isElectron(): boolean {
   return 'electron' in process.versions
@@ -17,4 +21,13 @@ export function isPlainNode(): boolean {
 export function isSingleExecutable(): boolean {
   if (isBare()) return false
   return 'pkg' in process.versions || process.getBuiltinModule('node:sea').isSea()
+}
+
+const systemNames: Partial<Record<NodeJS.Platform, string>> = { win32: 'Windows', darwin: 'macOS' }
+
+/** Throws `UNSUPPORTED` on any other platform. */
+export function requireLinux(feature: string, hint: string, platform = process.platform): void {
+  if (platform === 'linux') return
+  const system = systemNames[platform] ?? platform
+  throw new OtaError('UNSUPPORTED', `${feature} works only on Linux, not on ${system}`, { hint })
 }

@@ -1,8 +1,21 @@
 /** The app's end of the control stream to its node. */
 import { Socket } from 'node:net'
 import { EraTracker, readEras, type Era, type EraStatus } from './era.ts'
-import { recordIncarnation } from './incarnation.ts'
 import { Parameters, type Params, type ParamsListener, type RestartListener } from './params.ts'
+
+/** The latest incarnation number that the node assigned to this process; 0 before the first. */
+let current = 0
+
+/** Records the argument of `takeover` or `resume`. The number never decreases. */
+function recordIncarnation(argument: string): void {
+  const incarnation = Number(argument)
+  if (Number.isSafeInteger(incarnation) && incarnation > current) current = incarnation
+}
+
+/** This process's incarnation number. Every later version has a higher one. */
+export function currentIncarnation(): number {
+  return current
+}
 
 /** Sends one line to the node: `send('OTA_STATE', 'primary')`. Line breaks become spaces. */
 export type Send = (key: string, value: string | number) => void

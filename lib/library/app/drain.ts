@@ -3,7 +3,7 @@ import type { Server as HttpServer, IncomingMessage, ServerResponse } from 'node
 import { Server, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { Server as TlsServer } from 'node:tls'
-import { currentIncarnation } from './incarnation.ts'
+import { currentIncarnation } from './control-stream.ts'
 
 export interface DrainOptions {
   /** How long an idle keep-alive connection stays open. Should cover the clients' think time. */

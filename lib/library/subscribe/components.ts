@@ -23,13 +23,16 @@ import { Authority } from '../../core/authority/authority.ts'
 import { Pool } from '../../core/evidence/pool.ts'
 import { ReleaseStore } from '../../net/feed/release-store.ts'
 import { parseBootstrap } from '../../net/gossip/discovery/peer-address.ts'
-import { describeRunningRelease } from '../../net/gossip/versions/running-release.ts'
+import { describeRunningRelease } from '../../net/gossip/versions/hello.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import { openIdentity, type Identity } from '../../net/replica/identity.ts'
-import { openPeerCache } from '../../net/replica/peer-cache.ts'
-import { createNetwork } from '../../net/replica/network.ts'
+import {
+  addressesInInvite,
+  createNetwork,
+  inviteDefaults,
+  openPeerCache
+} from '../../net/replica/network.ts'
 import type { SubscribeOptions } from './subscribe-types.ts'
-import { addressesInInvite, inviteDefaults } from '../../net/replica/invite-addresses.ts'
 import type { CipherLookup } from '../../core/trust/private/core-cipher.ts'
 import { type Own, openReplica } from '../../net/replica/replication.ts'
 import type { Bytes } from '../../core/base/bytes.ts'

@@ -4,7 +4,7 @@ import { inBackground } from '../../core/base/resource.ts'
 import { noop } from '../../core/base/noop.ts'
 import { callDaemon, streamDaemonEvents } from '../../net/control/client.ts'
 import { socketPath } from '../../host/launcher/socket-path.ts'
-import { requireLinux } from '../../host/system/linux-only.ts'
+import { requireLinux } from '../../host/system/packaged-host.ts'
 import { EventStream } from './event-stream.ts'
 import type { ConnectOptions, NodeEvent, NodeLink, NodeStatus, NodeWhy } from './connect-types.ts'
 

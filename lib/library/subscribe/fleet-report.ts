@@ -1,23 +1,24 @@
-import { VERSION } from '../../core/base/package-version.ts'
-import { equal, type Bytes } from '../../core/base/bytes.ts'
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
+import { VERSION } from '../../core/base/package-version.ts'
 import type { Clock, Random } from '../../core/base/ports.ts'
+import { MINUTE } from '../../core/base/units.ts'
 import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { encodeFailureReport, type ReportedFailure } from '../../core/records/failure-report.ts'
-import { sealToSigners } from '../../core/trust/private/signer-box.ts'
-import { fromZ32 } from '../../core/trust/z32.ts'
 import type { NodePace } from '../../core/records/node-pace.ts'
+import { statusReason } from '../../core/records/status-reason.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
-import { waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
 import { isRegressionOpen } from '../../core/rollout/analysis/types.ts'
 import type { Decision } from '../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../core/rollout/state/input.ts'
+import { sealToSigners } from '../../core/trust/private/readers.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
+import { waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
 import type { Components } from './components.ts'
 import type { FailureNote } from './failure-notes.ts'
 import type { Decided } from './lost-turn.ts'
 import type { FailureCause, SubscribeOptions } from './subscribe-types.ts'
-import { statusReason } from '../../core/records/status-reason.ts'
 
 type StatusOptions = Pick<SubscribeOptions, 'name' | 'labels' | 'shareStatus' | 'shareFailures'>
 
@@ -168,4 +169,24 @@ function reportedState({ node, self }: DecideInput, decision: Decision): Reporte
     state: 'failed',
     reason: statusReason('QUARANTINED', `the program reported a failure${cause}`)
   }
+}
+
+export const noReportersText =
+  'no member can report on this release, so its rollout cannot advance; ' +
+  'give at least one installation an invite (ota-publish invite)'
+
+/** A member enters the census up to a minute after it has learned of a rollout. */
+const censusDelayMs = 3 * MINUTE
+
+/** Whether this node waits for the results of members, and its peers know of none. */
+export function lacksReporters(input: DecideInput, decision: Decision): boolean {
+  const { pool, self, network, nowMs } = input
+  if (decision.act.tag !== 'wait' || pool.memberOf(self.nodeKey) !== null) return false
+  const { release, phase, members, canaries, controls } = decision.view
+  const isActive = ['shadow', 'filling', 'hold', 'stalled'].includes(phase)
+  if (release === null || !isActive || members + canaries + controls > 0) return false
+  const hasCertificates = pool.tiers().some((count) => count > 0)
+  const seenMs = decision.memory.runs[toHex(release)]?.seenMs ?? nowMs
+  const sinceMs = hasCertificates ? seenMs + censusDelayMs : 0
+  return network.peers > 0 && nowMs >= sinceMs && network.settledSince(sinceMs)
 }

@@ -3,7 +3,7 @@ import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { isOlderRelease } from '../../core/base/version-order.ts'
 import { isHotfix } from '../../core/records/authority/pace-extension.ts'
 import { treesKey } from '../../core/records/authority/release.ts'
-import { requirementsOf } from '../../core/records/authority/requirements-extension.ts'
+import { requirementsOf } from '../../core/records/authority/release-extensions.ts'
 import {
   findUnmet,
   type RequirementFacts,

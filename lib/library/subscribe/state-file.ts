@@ -1,22 +1,51 @@
 import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
+import { orNull } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
-import { inBackground } from '../../core/base/resource.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
-import type { PersistedRecord } from '../../core/evidence/roles/types.ts'
-import { emptyMemory, type RolloutMemory } from '../../core/rollout/state/memory.ts'
-import { noEras } from '../../core/rollout/eras/state-machine.ts'
-import type { FailureNote } from './failure-notes.ts'
-import type { Requirements } from '../../core/records/ota-json/requirements.ts'
+import { inBackground } from '../../core/base/resource.ts'
 import type { Quarantine } from '../../core/cutover/state.ts'
-import type { ParamsByRelease } from './release-params.ts'
-import type { Receipts } from './report-receipts.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
+import type { PersistedRecord } from '../../core/evidence/roles/types.ts'
 import { migrateLibraryMemory } from '../../core/migrations/stored-json.ts'
 import * as json from '../../core/records/json-format.ts'
-import { rolloutMemoryFormat, ownUpgradeFormat } from '../../core/rollout/state/memory-format.ts'
+import type { Requirements } from '../../core/records/ota-json/requirements.ts'
 import { eraMemoryFormat } from '../../core/rollout/eras/memory-format.ts'
 import type { EraMemory } from '../../core/rollout/eras/memory.ts'
+import { noEras } from '../../core/rollout/eras/state-machine.ts'
 import type { OwnUpgrade } from '../../core/rollout/state/input.ts'
-import { orNull } from '../../core/base/errors.ts'
+import { ownUpgradeFormat, rolloutMemoryFormat } from '../../core/rollout/state/memory-format.ts'
+import { emptyMemory, type RolloutMemory } from '../../core/rollout/state/memory.ts'
+import type { FailureNote } from './failure-notes.ts'
+import type { ParamsByRelease } from './release-params.ts'
+
+/** When each enrolment was first received, in unix ms, by release, resume number and reporter. */
+export type Receipts = Readonly<Record<string, number>>
+
+/** Bounds the file in open networks, where anyone can create reporters. */
+const receiptsMax = 512
+
+/**
+ * Gives the enrolments of unfinished small plans their original receipt times, and returns the times
+ * to store. Report deadlines count from receipt, and reports are received anew at each start, so a
+ * short-lived program would otherwise wait forever for a canary that is gone.
+ */
+export function restoreReceipts(pool: Pool, { runs }: RolloutMemory, stored: Receipts): Receipts {
+  const receipts = new Map<string, number>()
+  for (const [hex, { phase, resume }] of Object.entries(runs)) {
+    const isOver = phase === 'completed' || phase === 'halted' || phase === 'ended'
+    if (isOver || pool.rollout(hex)?.rules.hasStages !== false) continue
+    const prefix = `${hex.slice(0, 16)} ${resume} `
+    for (const [key, atMs] of Object.entries(stored)) {
+      if (key.startsWith(prefix)) receipts.set(key, atMs)
+    }
+    for (const reporter of pool.reporters(hex)) {
+      const key = prefix + reporter.hex.slice(0, 16)
+      reporter.receivedMs = Math.min(reporter.receivedMs, stored[key] ?? Infinity)
+      receipts.set(key, reporter.receivedMs)
+    }
+  }
+  return Object.fromEntries([...receipts].slice(-receiptsMax))
+}
 
 /** The stored result of an upgrade. `release` is a z32 id. */
 export interface Trial extends Omit<OwnUpgrade, 'release'> {

@@ -2,7 +2,7 @@ import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { inBackground, Resource } from '../../core/base/resource.ts'
-import { FirstInstallCheck } from '../../net/replica/first-install.ts'
+import { FirstInstallCheck, FirstInstallSources } from '../../net/replica/first-install.ts'
 import type { VoteChoice } from '../../core/rollout/approval/votes.ts'
 import type { DecideInput, EraFacts } from '../../core/rollout/state/input.ts'
 import { mapRolloutTimes, type Run } from '../../core/rollout/state/memory.ts'
@@ -12,7 +12,6 @@ import { admittedReleases, compareToInstalled } from '../../core/trust/state/rel
 import { toZ32, fromZ32 } from '../../core/trust/z32.ts'
 import { resumeNumber, permission, refusals } from '../../core/trust/queries/release-permission.ts'
 import { BoundedClock, clockErrorMs } from '../../net/replica/bounded-clock.ts'
-import { FirstInstallSources } from '../../net/replica/first-install-sources.ts'
 import type { Clock } from '../../core/base/ports.ts'
 import { VERSION } from '../../core/base/package-version.ts'
 import { absentFor } from '../../core/rollout/reporting/absence.ts'
@@ -33,9 +32,13 @@ import {
 import { parseStoredParams, type ReleaseParams } from './release-params.ts'
 import { openComponents, type Components, type SubscriptionIo } from './components.ts'
 import type { Seeding } from './release-folders.ts'
-import { SubscriptionStatus, type RecordedMetrics } from './fleet-report.ts'
+import {
+  lacksReporters,
+  noReportersText,
+  SubscriptionStatus,
+  type RecordedMetrics
+} from './fleet-report.ts'
 import { findObstacle, isWithdrawn, nextOffer, type Decided } from './lost-turn.ts'
-import { lacksReporters, noReportersText } from './missing-reporters.ts'
 import { TreeFetcher, type TreeRequest } from './tree-fetcher.ts'
 import type {
   EraInfo,

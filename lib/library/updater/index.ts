@@ -2,7 +2,7 @@
 export { isOtaError, OtaError } from '../../core/base/errors.ts'
 export type { BootstrapNodes } from '../../core/base/option-types.ts'
 export { check, openUpdater } from './open.ts'
-export { userFolder } from './user-folder.ts'
+export { userFolder } from './options.ts'
 export type {
   FailureCause,
   Incompatibility,

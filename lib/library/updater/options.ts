@@ -1,6 +1,8 @@
+import { homedir } from 'node:os'
+import { isAbsolute, join } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'
 import { isBare, isPlainNode } from '../../host/system/packaged-host.ts'
-import { subscribeOptionNames, checkOptionNames } from '../subscribe/option-names.ts'
+import { checkOptionNames, subscribeOptionNames } from '../subscribe/option-names.ts'
 import type { UpdateOptions, UpdaterOptions } from './types.ts'
 
 const optionTypes = {
@@ -78,4 +80,20 @@ function checkDetached(values: Readonly<Record<string, unknown>>): void {
     const message = `background "detached" needs a plain Node.js, not ${isBare() ? 'Bare' : 'a packaged program'}`
     throw new OtaError('HOST_UNSUPPORTED', message, { hint })
   }
+}
+
+/** The conventional place for an app's updates, which its user can write to on every platform. */
+export function userFolder(app: string): string {
+  if (typeof app !== 'string' || !/^[^\\/:.][^\\/:]*$/.test(app)) {
+    throw new OtaError('USAGE', `userFolder needs the app's name, found "${app}"`)
+  }
+  return join(dataFolder(), app, 'updates')
+}
+
+function dataFolder(): string {
+  if (process.platform === 'darwin') return join(homedir(), 'Library', 'Application Support')
+  const isWindows = process.platform === 'win32'
+  const chosen = process.env[isWindows ? 'LOCALAPPDATA' : 'XDG_DATA_HOME'] ?? ''
+  if (isAbsolute(chosen)) return chosen
+  return isWindows ? join(homedir(), 'AppData', 'Local') : join(homedir(), '.local', 'share')
 }

@@ -1,6 +1,5 @@
 /** The updater's I/O on a real machine, including the start of a detached check. */
 import type * as childProcess from 'node:child_process'
-import { createRequire } from 'node:module'
 import {
   appendFileSync,
   fstatSync,
@@ -10,19 +9,42 @@ import {
   writeFileSync,
   writeSync
 } from 'node:fs'
+import { readlink, rename, symlink, unlink } from 'node:fs/promises'
+import { createRequire } from 'node:module'
 import { uptime } from 'node:os'
+import { dirname, isAbsolute, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { noop } from '../../core/base/noop.ts'
 import type { Clock } from '../../core/base/ports.ts'
 import { addonError } from '../../host/system/addons.ts'
 import { realClock } from '../../host/system/clock.ts'
+import { nullIfMissing } from '../../host/system/disk.ts'
+import { advanceFileTimes } from '../../host/system/file-times.ts'
 import { isElectron } from '../../host/system/packaged-host.ts'
 import { bestEffort } from '../../host/system/system-errors.ts'
-import { updateLink } from './current-link.ts'
 import type { ExitListener, ProcessEnd, UpdaterIo } from './io.ts'
 import { watchStopSignals } from './stop-signals.ts'
 import type { UpdaterOptions } from './types.ts'
 import { uniqueName } from './unique-name.ts'
+
+/**
+ * Points `link` at `target`, for other programs; the updater never reads it. Windows gets a
+ * junction, which needs no privilege but cannot be replaced atomically. Throws a system error if
+ * links are unsupported or `link` is something else.
+ */
+export async function updateLink(link: string, target: string): Promise<void> {
+  const absolute = (path: string): string => resolve(dirname(link), path)
+  const existing = await nullIfMissing(readlink(link))
+  if (existing !== null && absolute(existing) === absolute(target)) return
+  const temporary = `${link}.tmp`
+  await nullIfMissing(unlink(temporary))
+  await symlink(target, temporary, 'junction')
+  if (process.platform === 'win32' && existing !== null) await unlink(link)
+  await rename(temporary, link)
+  // An absolute target is the app's own installation.
+  if (existing !== null && !isAbsolute(target))
+    await advanceFileTimes(absolute(target), absolute(existing))
+}
 
 /** Carries the options to the detached process. Other users could read an invite in its arguments. */
 export const optionsVariable = 'UPSWELL_UPDATER_OPTIONS'

@@ -22,7 +22,7 @@ import { findObstacle, isWithdrawn, nextOffer } from '../subscribe/lost-turn.ts'
 import { isVersion } from '../subscribe/option-names.ts'
 import { returnsTo, type Installed } from '../subscribe/notices.ts'
 import { findPassedOver } from '../subscribe/passed-over.ts'
-import { restoreReceipts } from '../subscribe/report-receipts.ts'
+import { restoreReceipts } from '../subscribe/state-file.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import { SubscriptionNode, type Reconciled } from '../subscribe/subscription-node.ts'
 import { canReturn } from '../subscribe/can-return.ts'
@@ -32,8 +32,7 @@ import { applyVerdict, versionsOf } from './metric-verdict.ts'
 import { installedFolders } from './installed-folders.ts'
 import { staysOnline } from './options.ts'
 import { BundledVersion } from './bundled-version.ts'
-import { toCheckResult } from './check-result.ts'
-import { offline, statusFile, statusFormat } from './shared-status.ts'
+import { offline, statusFile, statusFormat, toCheckResult } from './check-result.ts'
 import {
   afterFailure,
   afterRollback,

@@ -1,16 +1,45 @@
 import { basename, dirname, join, resolve } from 'node:path'
+import { attributesFile } from '../../core/artifact/windows-attributes.ts'
 import { fromText, toText } from '../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
 import { SECOND } from '../../core/base/units.ts'
-import { tryLockFile, type FileLock, waitForLock } from '../../host/system/file-lock.ts'
+import * as json from '../../core/records/json-format.ts'
+import { tryLockFile, waitForLock, type FileLock } from '../../host/system/file-lock.ts'
 import { folderOwner, type FolderOwner } from '../../host/system/folder-owner.ts'
 import { isBusyError } from '../../host/system/windows-disk.ts'
-import * as json from '../../core/records/json-format.ts'
-import { rescueWritten } from './rescue.ts'
-import { uniqueName } from './unique-name.ts'
 import { emptyState, stateFormat, withoutMissing, type UpdaterState } from './state.ts'
+import { uniqueName } from './unique-name.ts'
+
+const ownerWrite = 0o200
+
+/**
+ * Moves the writable files of `folder` to `into`, since those of a release are read-only. If all are
+ * writable, a copy or the file system has lost the modes, and none is moved.
+ */
+async function rescueWritten(disk: Disk, folder: string, into: string): Promise<void> {
+  const written: string[] = []
+  let hasReadOnly = false
+  const folders = (await disk.stat(folder))?.type === 'folder' ? [''] : []
+  for (const parent of folders) {
+    const read = async (name: string) => {
+      const path = join(parent, name)
+      return { path, found: await disk.stat(join(folder, path)) }
+    }
+    const entries = await Promise.all((await disk.list(join(folder, parent))).map(read))
+    for (const { path, found } of entries) {
+      if (found?.type === 'folder') folders.push(path)
+      else if (found?.type !== 'file' || path === attributesFile) continue
+      else if ((found.mode & ownerWrite) === 0) hasReadOnly = true
+      else written.push(path)
+    }
+  }
+  for (const path of hasReadOnly ? written : []) {
+    await disk.makeFolder(dirname(join(into, path)), 0o700)
+    await disk.rename(join(folder, path), join(into, path))
+  }
+}
 
 const lockTimeoutMs = 30 * SECOND
 /** The second file is a copy, used if the first is damaged. */

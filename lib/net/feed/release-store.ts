@@ -21,7 +21,13 @@ import type { PatchPack } from '../../core/artifact/patch/pack-patches.ts'
 import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
 import type { KeyPair } from '../../core/trust/keys.ts'
 import { cryptBlocks, type CoreCipher } from '../../core/trust/private/core-cipher.ts'
-import { isStoreFull, StoreFault, translateStoreError } from './store-errors.ts'
+import {
+  isHostFault,
+  isStoreCorrupt,
+  isStoreFull,
+  StoreFault,
+  translateStoreError
+} from './store-errors.ts'
 import type { BlockListener, FeedView, AlarmListener } from './signer-feeds/feed-set.ts'
 import {
   clearCache,
@@ -33,7 +39,6 @@ import type { OwnFeed } from './signer-feeds/own-feed.ts'
 import type { FetchCoreOptions } from './download/active-downloads.ts'
 import { FolderExchange } from './folders/folder-exchange.ts'
 import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'
-import { isHostFault, isStoreCorrupt } from './store-corruption.ts'
 import { storedBlocks, withStoredBlocks, type BlockUser } from './stored-blocks.ts'
 
 const diskCheckIntervalMs = 30 * SECOND

@@ -15,7 +15,7 @@ import { memoize } from '../../core/base/memoize.ts'
 import { orNull } from '../../core/base/errors.ts'
 import { allChanges, variablesDigest } from '../../core/trust/state/variable-changes.ts'
 import type { RemoteRequest } from '../../core/records/frames/remote.ts'
-import { maySend } from '../../core/trust/queries/remote-permission.ts'
+import { maySend } from '../../core/trust/queries/release-permission.ts'
 import type { RoleName } from '../../core/records/authority/roles.ts'
 import { hasKey, roleMembers, trustKeys } from '../../core/trust/state/quorum.ts'
 

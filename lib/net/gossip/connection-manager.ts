@@ -11,14 +11,13 @@ import {
   type Hello
 } from '../../core/records/frames/hello.ts'
 import { FRAME, type FrameNumber } from '../../core/records/frames/frame-numbers.ts'
-import { BYE, decodeBye, encodeExchange } from '../../core/records/frames/connection.ts'
-import { signerFrame } from '../../core/records/frames/signer.ts'
+import * as frames from '../../core/records/frames/connection.ts'
 import { ChannelOpener } from './channel-opener.ts'
 import { GossipChannel } from './channel.ts'
 import { TimerGroup } from './timer-group.ts'
 import { Peer } from './peer.ts'
 import { sampleItems } from '../../core/base/collections.ts'
-import { BanList } from './admission/ban-list.ts'
+import { BanList, keepsExisting, outboundLimit, pickPeerToRotate } from './admission/peer-choice.ts'
 import {
   guestTurnMs,
   hasRoomForMember,
@@ -26,11 +25,9 @@ import {
   originOf,
   pickPendingToDrop
 } from './admission/inbound-limits.ts'
-import { outboundLimit, pickPeerToRotate } from './admission/peer-rotation.ts'
 import { explainRefusal, type NoPeersCause } from './discovery/no-peers.ts'
 import { keysToPassOn } from './discovery/peer-exchange.ts'
 import { RedialDelays } from './admission/redial-delays.ts'
-import { keepsExisting } from './admission/second-connection.ts'
 import type { GossipContext } from './context.ts'
 import {
   acceptedKey,
@@ -160,7 +157,8 @@ export class ConnectionManager {
     for (const peer of this.#waiting.keys()) peer.destroy()
     for (const { peer } of this.#peers.values()) {
       // Protomux holds back an app's messages while frames wait for a channel that has not opened.
-      if (peer.hello !== null || !this.#options.guest) peer.bye(BYE.leaving, 0, this.#options)
+      if (peer.hello !== null || !this.#options.guest)
+        peer.bye(frames.BYE.leaving, 0, this.#options)
       peer.phase = 'closed'
       if (this.#options.guest) this.#detach(peer)
     }
@@ -173,8 +171,8 @@ export class ConnectionManager {
     const { guest } = this.#options
     const onError = ({ message, code }: NodeJS.ErrnoException): void => {
       const peer = this.#links.get(stream)?.peer
-      // Over UDP only the peer itself can reset a connection, and that can overtake its BYE.
-      if (code === 'ECONNRESET' && peer?.isTcp === false) peer.byeReason ??= BYE.leaving
+      // Over UDP only the peer itself can reset a connection, and that can overtake its frames.BYE.
+      if (code === 'ECONNRESET' && peer?.isTcp === false) peer.byeReason ??= frames.BYE.leaving
       log('gossip-connection', { error: message })
     }
     if (guest && (this.#closed || this.#links.has(stream))) return
@@ -264,7 +262,7 @@ export class ConnectionManager {
   shedInbound(): number {
     const inbound = this.peers.filter(({ outbound, phase }) => !outbound && phase !== 'closed')
     const dropped = sampleItems(this.#context.random, inbound, Math.ceil(inbound.length / 2))
-    for (const peer of dropped) this.#disconnect(peer, BYE.full, retryAfterS.nonMember)
+    for (const peer of dropped) this.#disconnect(peer, frames.BYE.full, retryAfterS.nonMember)
     return dropped.length
   }
 
@@ -277,7 +275,7 @@ export class ConnectionManager {
       : pickPeerToRotate(this.#context.random, this.peers, { isDue, hasSlot })
     if (peer === null) return
     this.#context.log('gossip-turn', { peer: peer.label, isMember: peer.member !== null })
-    this.#disconnect(peer, BYE.leaving, HOUR / SECOND)
+    this.#disconnect(peer, frames.BYE.leaving, HOUR / SECOND)
   }
 
   /**
@@ -293,7 +291,7 @@ export class ConnectionManager {
   }
 
   /** Disconnects peers that know this node by a swarm key it is giving up. */
-  leave(peers: readonly Peer[], reason: number = BYE.leaving): void {
+  leave(peers: readonly Peer[], reason: number = frames.BYE.leaving): void {
     for (const peer of peers) this.#disconnect(peer, reason, 0)
   }
 
@@ -323,7 +321,7 @@ export class ConnectionManager {
     this.#context.log('gossip-reject', { peer: peer.label, why: reason })
     if (!this.#bans.reject(peer.key)) return
     if (peer.member !== null) this.#bans.ban(peer.member)
-    this.#disconnect(peer, BYE.banned, HOUR / SECOND)
+    this.#disconnect(peer, frames.BYE.banned, HOUR / SECOND)
   }
 
   #replicate(stream: Connection, peer: Peer): void {
@@ -335,9 +333,10 @@ export class ConnectionManager {
   /** Ends replication at once, which a daemon can do only by ending the connection. */
   #expel(stream: Connection, peer: Peer): void {
     this.#context.log('gossip-cut', { peer: peer.label, why: 'not a member' })
-    if (this.#options.guest) return this.#disconnect(peer, BYE.members, HOUR / SECOND, expelDelayMs)
+    if (this.#options.guest)
+      return this.#disconnect(peer, frames.BYE.members, HOUR / SECOND, expelDelayMs)
     this.#replicating.delete(stream)
-    peer.bye(BYE.members, HOUR / SECOND, this.#options)
+    peer.bye(frames.BYE.members, HOUR / SECOND, this.#options)
     // What is already written is delivered, and nothing after it.
     stream.end()
     this.#onChannelEnd(peer)
@@ -414,9 +413,9 @@ export class ConnectionManager {
   /** Suggests other peers, reports that this node is full, and disconnects. */
   #refuse(peer: Peer, delayS: number): void {
     const keys = keysToPassOn(this.#context.random, this.#othersThan(peer))
-    peer.send(FRAME.exchange, encodeExchange(keys))
+    peer.send(FRAME.exchange, frames.encodeExchange(keys))
     this.#events.refusing(peer)
-    this.#disconnect(peer, BYE.full, delayS, 5 * flushDelayMs)
+    this.#disconnect(peer, frames.BYE.full, delayS, 5 * flushDelayMs)
   }
 
   #onHello(stream: Connection, peer: Peer, bytes: Bytes): void {
@@ -447,7 +446,7 @@ export class ConnectionManager {
 
   #onNoProof(stream: Connection, peer: Peer): void {
     const isOpenToAll = this.#context.authority.access() === 'any'
-    if (!isOpenToAll) return this.#disconnect(peer, BYE.members, HOUR / SECOND)
+    if (!isOpenToAll) return this.#disconnect(peer, frames.BYE.members, HOUR / SECOND)
     // The peers that took the places may have proven their memberships since.
     if (!this.#hasRoomForNonMember(peer) && !this.#makeRoomFor(peer))
       return this.#refuse(peer, retryAfterS.nonMember)
@@ -467,7 +466,7 @@ export class ConnectionManager {
     if (!oldest || this.#context.clock.steadyMs() < (sinceMs ?? 0) + guestTurnMs) return false
     const rest = others.filter((other) => other !== oldest)
     if (!hasRoomForNonMember(rest, peer.host, inboundMax)) return false
-    this.#disconnect(oldest, BYE.full, retryAfterS.nonMember)
+    this.#disconnect(oldest, frames.BYE.full, retryAfterS.nonMember)
     return true
   }
 
@@ -477,11 +476,12 @@ export class ConnectionManager {
     const { low: peerLow, high: peerHigh } = hello
     const code: Code = 'PROTOCOL_RANGE'
     this.#context.log('gossip-version', { code, peer: peer.label, low, high, peerLow, peerHigh })
-    peer.bye(BYE.version, HOUR / SECOND, this.#options)
+    peer.bye(frames.BYE.version, HOUR / SECOND, this.#options)
     peer.phase = 'apart'
     this.#timers.after(flushDelayMs, () => peer.channel.close())
-    if (this.#context.authority.access() === 'members') this.#disconnect(peer, BYE.members, 0)
-    else if (this.#waiting.has(peer)) this.#disconnect(peer, BYE.full, retryAfterS.nonMember)
+    if (this.#context.authority.access() === 'members')
+      this.#disconnect(peer, frames.BYE.members, 0)
+    else if (this.#waiting.has(peer)) this.#disconnect(peer, frames.BYE.full, retryAfterS.nonMember)
   }
 
   #markReady(stream: Connection, peer: Peer): void {
@@ -513,7 +513,7 @@ export class ConnectionManager {
     // A full peer names others and hangs up, before any proofs are exchanged.
     if (number === FRAME.addresses && peer.outbound) return this.#events.frame(peer, number, bytes)
     if (number === FRAME.auth) return takeEarlyStatement(this.#context, peer, bytes)
-    const proof = number === FRAME.signer ? signerFrame.decode(bytes) : null
+    const proof = number === FRAME.signer ? frames.signerFrame.decode(bytes) : null
     if (proof?.kind !== 'delegate') return
     acceptSignerProof(peer, proof, { key: proof.key, swarmPair: null })
     this.#admitProven(stream, peer)
@@ -538,7 +538,7 @@ export class ConnectionManager {
     const membership = peer.unacceptedMembership
     const key = membership && acceptedKey(this.#context, membership)
     if (key !== null) {
-      if (this.#bans.has(key)) return this.#disconnect(peer, BYE.banned, HOUR / SECOND)
+      if (this.#bans.has(key)) return this.#disconnect(peer, frames.BYE.banned, HOUR / SECOND)
       if (!peer.outbound && !this.#hasRoomForMember(peer, key))
         return this.#refuse(peer, retryAfterS.member)
       Object.assign(peer, { member: key, membership, unacceptedMembership: null })
@@ -553,13 +553,13 @@ export class ConnectionManager {
   }
 
   #onBye(peer: Peer, bytes: Bytes): void {
-    const bye = decodeBye(bytes)
+    const bye = frames.decodeBye(bytes)
     const { reason, low, high } = bye
     peer.byeReason = reason
     this.#context.log('gossip-bye', { peer: peer.label, reason, low, high })
     const cause = explainRefusal(reason)
     if (cause !== null) this.#refusal = { cause, atMs: this.#context.clock.steadyMs() }
-    if (reason === BYE.version) return this.#onChannelEnd(peer)
+    if (reason === frames.BYE.version) return this.#onChannelEnd(peer)
     this.#redialDelays.add(peer.key, bye)
     peer.destroy()
   }

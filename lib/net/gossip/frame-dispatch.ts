@@ -1,16 +1,27 @@
 import type { Bytes } from '../../core/base/bytes.ts'
-import { decodeAddresses } from '../../core/records/frames/addresses.ts'
+import {
+  decodeAddresses,
+  decodeBehind,
+  decodeData,
+  decodeExchange,
+  decodeRuns,
+  signerFrame
+} from '../../core/records/frames/connection.ts'
 import {
   decodeAuthIds,
   decodeAuthWant,
   decodeVariablesDigest,
   decodeHeads
 } from '../../core/records/frames/authority.ts'
-import { decodeHave, decodePush, decodeWant } from '../../core/records/frames/evidence.ts'
+import {
+  decodeBuckets,
+  decodeHave,
+  decodeIds,
+  decodePush,
+  decodeSums,
+  decodeWant
+} from '../../core/records/frames/evidence.ts'
 import { FRAME, type FrameNumber } from '../../core/records/frames/frame-numbers.ts'
-import { decodeData, decodeExchange } from '../../core/records/frames/connection.ts'
-import { decodeBehind, decodeRuns } from '../../core/records/frames/version-exchange.ts'
-import { decodeBuckets, decodeIds, decodeSums } from '../../core/records/frames/anti-entropy.ts'
 import {
   statusFrame,
   statusHaveFrame,
@@ -20,7 +31,6 @@ import {
 import { failureAnswerFrame, failureRequestFrame } from '../../core/records/frames/failures.ts'
 import { groupAnswerFrame, groupRequestFrame } from '../../core/records/frames/group.ts'
 import { peerAnswerFrame, peerRequestFrame } from '../../core/records/frames/peer-test.ts'
-import { signerFrame } from '../../core/records/frames/signer.ts'
 import type { FailureExchange } from './status/failure-exchange.ts'
 import type { NameGossip } from './status/name-gossip.ts'
 import type { StatusGossip } from './status/status-gossip.ts'

@@ -2,7 +2,7 @@
 import { equal, fromText, alloc, concat, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { HELLO_FEATURE } from '../../core/records/frames/hello.ts'
-import type { SignerProof } from '../../core/records/frames/signer.ts'
+import type { SignerProof } from '../../core/records/frames/connection.ts'
 import { verifyDelegation, type Delegate } from '../../core/trust/delegation.ts'
 import { isKey, sign, verify, type KeyPair } from '../../core/trust/keys.ts'
 import { box, boxKeyOf, boxPairOf, openBox, type BoxPair } from '../../core/trust/private/box.ts'

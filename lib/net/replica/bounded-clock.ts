@@ -1,7 +1,7 @@
 /** How a node judges its own clock: by the dates that its signers have signed, and by its peers. */
 import type { Clock } from '../../core/base/ports.ts'
-import { maxClockSkewMs } from '../../core/evidence/offer-results.ts'
-import { signedDateMs } from '../../core/trust/queries/signed-date.ts'
+import { maxClockSkewMs } from '../../core/evidence/gossip-interface.ts'
+import { signedDateMs } from '../../core/trust/queries/trust-dates.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 
 /**

@@ -1,13 +1,16 @@
 import { fromText, toText } from '../../core/base/bytes.ts'
-import { isOtaError, attempt, orNull } from '../../core/base/errors.ts'
+import { attempt, isOtaError, orNull } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
 import { HOUR } from '../../core/base/units.ts'
-import type { MetricMeasurements } from '../../core/rollout/state/input.ts'
-import type { RolloutMemory } from '../../core/rollout/state/memory.ts'
+import * as json from '../../core/records/json-format.ts'
+import type { StatusReport, VersionRates } from '../../core/records/status-report.ts'
+import type { AnalysisView } from '../../core/rollout/analysis/types.ts'
 import { bucketOf, rateBucketOf, Sketch } from '../../core/rollout/gate/quantile-test.ts'
 import type { MetricSpec } from '../../core/rollout/plan/gate-extensions.ts'
-import * as json from '../../core/records/json-format.ts'
 import { readingScale as scale, scaleReading } from '../../core/rollout/plan/metric-reading.ts'
+import type { MetricMeasurements } from '../../core/rollout/state/input.ts'
+import type { RolloutMemory } from '../../core/rollout/state/memory.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
 
 /** One metric value reported by the app. */
 export interface MetricValue {
@@ -223,4 +226,30 @@ function decodeSpans(text: string): Span[] {
     release,
     tallies: new Map(all.map(([name, sum, cells]) => [name, { sum, sketch: Sketch.of(cells) }]))
   }))
+}
+
+/** The rates that a node publishes for `target`, or null if it served no requests with it. */
+export function reportedRates(
+  analysis: AnalysisView | null,
+  target: string | null
+): StatusReport['rates'] {
+  if (analysis === null || analysis.release !== target || analysis.new.requests === 0) return null
+  return {
+    release: fromZ32(analysis.release),
+    old: toCounts(analysis.old),
+    new: toCounts(analysis.new)
+  }
+}
+
+function toCounts({ requests, errorRate, p50Ms, p95Ms }: AnalysisView['old']): VersionRates {
+  return {
+    requests: Math.round(requests),
+    errors: Math.round(requests * (errorRate ?? 0)),
+    p50Us: toMicroseconds(p50Ms),
+    p95Us: toMicroseconds(p95Ms)
+  }
+}
+
+function toMicroseconds(ms: number | null): number | null {
+  return ms === null || !Number.isFinite(ms) ? null : Math.round(ms * 1_000)
 }

@@ -39,8 +39,14 @@ import { parseBootstrap } from '../../net/gossip/discovery/peer-address.ts'
 import { selectSigningKeys } from '../drafts/sign.ts'
 import { syncFleet, countChannel } from '../release/sync-fleet.ts'
 import { stageImage } from '../image/input.ts'
-import { openExternalKey, unlockKey, wipeKey, type SigningKey } from '../keys/key-store.ts'
-import { readerPairOf, selectReaderKey } from '../keys/reader-key.ts'
+import {
+  openExternalKey,
+  readerPairOf,
+  selectReaderKey,
+  unlockKey,
+  wipeKey,
+  type SigningKey
+} from '../keys/key-store.ts'
 import type {
   CommitOptions,
   FileText,
@@ -55,9 +61,8 @@ import type {
   RequestSignature,
   SignOptions
 } from './types.ts'
-import { sessionOptions, type Home } from './home.ts'
+import { releaseSettings, sessionOptions, type Home } from './home.ts'
 import { openSeeder } from './seeder.ts'
-import { releaseSettings } from './settings.ts'
 import { abort, readStatus, rollback, toRequest, widen } from './steer.ts'
 import { waitForRollout } from './wait.ts'
 

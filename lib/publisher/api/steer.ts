@@ -16,8 +16,7 @@ import { findBlockedRollout } from '../operations/settle-clash.ts'
 import { findControlledRelease } from '../release/find-named.ts'
 import { onlineNodes, syncFleet } from '../release/sync-fleet.ts'
 import { abortWithoutRollback } from '../review/one-way.ts'
-import { sessionOptions, type Home } from './home.ts'
-import { releaseSettings } from './settings.ts'
+import { releaseSettings, sessionOptions, type Home } from './home.ts'
 import type {
   AbortOptions,
   FleetStatus,

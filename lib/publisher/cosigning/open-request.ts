@@ -16,12 +16,11 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { currentTrust } from '../drafts/control.ts'
 import { referencedTrustId } from '../drafts/draft-trust.ts'
 import { findOrphans, type TrustCarryover } from '../drafts/orphaned-releases.ts'
-import { outdatedError, whyOutdated } from '../drafts/outdated-draft.ts'
+import { outdatedError, refuseTakenNumber, whyOutdated } from '../drafts/outdated-draft.ts'
 import { draftFromStatement, isValidEntry, withEntries, type Draft } from '../drafts/request.ts'
 import { isNamedDrawSigner } from '../drafts/sign.ts'
-import { refuseTakenNumber } from '../drafts/taken-number.ts'
 import { eligibleSigners, neededSigners, tally, type SignatureCount } from '../drafts/tally.ts'
-import { refuseStaleKey } from '../private/usable-record.ts'
+import { refuseStaleKey } from '../private/key-record.ts'
 
 export interface OpenRequest {
   /** With the signatures so far. */

@@ -1,11 +1,14 @@
 /** Finds the trust by which a draft is judged, among accepted and locally signed trusts. */
-import { type Bytes, equal } from '../../core/base/bytes.ts'
-import { toZ32 } from '../../core/trust/z32.ts'
-import type { PublisherContext } from '../context.ts'
+import { equal, type Bytes } from '../../core/base/bytes.ts'
+import { DAY } from '../../core/base/units.ts'
 import { decodeStatement } from '../../core/records/authority/statement.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
-import { draftFromStatement, type Draft } from './request.ts'
+import { renewalPeriodMs } from '../../core/trust/queries/trust-dates.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
+import type { PublisherContext } from '../context.ts'
+import { currentTrust } from './control.ts'
+import { createDraft, draftFromStatement, type Draft } from './request.ts'
 
 /** Reads a locally signed trust, which provides labels while offline. */
 async function readTrustDraft(publisher: PublisherContext, id: Bytes): Promise<Bytes | null> {
@@ -80,4 +83,28 @@ export function referencedTrustId({ body }: Draft): Bytes | null {
     default:
       return null
   }
+}
+
+export const trustLifetimeMs = 365 * DAY
+
+/**
+ * Null if no renewal is due. It lasts as long as the current trust, from which its dates follow, so
+ * that homes which renew at the same time sign the same statement. Two different ones would be a fork.
+ */
+export function draftRenewal(trustState: TrustState, nowMs: number): Draft | null {
+  const before = currentTrust(trustState).body
+  const lifetimeMs = before.expiresMs - before.issuedMs
+  // A short trust would otherwise be due from its first day.
+  const periodMs = Math.min(renewalPeriodMs, Math.floor(lifetimeMs / 3))
+  const dueMs = before.expiresMs - periodMs
+  if (nowMs < dueMs || lifetimeMs <= 0) return null
+  const everyMs = lifetimeMs - periodMs
+  const issuedMs = dueMs + everyMs * Math.floor((nowMs - dueMs) / everyMs)
+  const trust = {
+    ...before,
+    version: before.version + 1,
+    issuedMs,
+    expiresMs: issuedMs + lifetimeMs
+  }
+  return createDraft(trustState.network, { tag: 'trust', trust })
 }

@@ -4,7 +4,7 @@ import { OtaError } from '../../core/base/errors.ts'
 import { DAY } from '../../core/base/units.ts'
 import { ROLE, type Member, type Role, type RoleName } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
-import { wireVersions } from '../../core/records/frames/version-exchange.ts'
+import { wireVersions } from '../../core/records/frames/connection.ts'
 import type { Card } from '../../core/records/signer-exchange.ts'
 import { escapeText, pluralize } from '../../core/base/format-text.ts'
 import { roleMembers, trustKeys } from '../../core/trust/state/quorum.ts'
@@ -16,7 +16,7 @@ import {
 } from '../../core/records/authority/privacy.ts'
 import { createDraft, type Draft } from './request.ts'
 import { feedsMax } from '../../core/base/limits.ts'
-import { withFeedOwners } from '../../core/records/authority/feed-owners.ts'
+import { withFeedOwners } from '../../core/records/authority/trust-extensions.ts'
 
 /** A party that builds from source and attests the result. */
 export interface Builder {

@@ -29,7 +29,7 @@ import type { SigningKey } from '../keys/key-store.ts'
 import { toLine } from '../../core/trust/z32-file.ts'
 import { normalizeLine } from '../../core/base/user-text.ts'
 import { readFileOfKind } from '../keys/file-kinds.ts'
-import { inviteChannelsExtension } from '../../core/records/authority/channel-keys.ts'
+import { inviteChannelsExtension } from '../../core/records/authority/key-record.ts'
 
 const LABELS_MAX = 16
 const SIGNATURE_BYTES = 64

@@ -1,19 +1,11 @@
-/**
- * Lets revocations outlast the enrol keys that signed them. A revoke counts only while its signer
- * has that role, since a removed key could otherwise backdate new ones. So the trust that removes
- * the key lists what the key has revoked, and a remaining key repeats what does not fit.
- */
+/** Keeps revocations and changes of variables in force when a new trust removes the keys that signed them. */
 import { alloc, concat, equal, fromHex, type Bytes } from '../../core/base/bytes.ts'
-import { cached } from '../../core/base/once.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { cached } from '../../core/base/memoize.ts'
 import {
   inServiceExtension,
   type NamedOutcomes
-} from '../../core/records/authority/in-service-extension.ts'
-import {
-  keptRevocationsOf,
-  repeatTag,
-  withKeptRevocations
-} from '../../core/records/authority/kept-revocations.ts'
+} from '../../core/records/authority/release-extensions.ts'
 import type { Revoke } from '../../core/records/authority/revoke.ts'
 import {
   revokedClaimsExtension,
@@ -21,6 +13,13 @@ import {
   revokedClaimsOf,
   type SlotClaim
 } from '../../core/records/authority/revoked-claims.ts'
+import {
+  keptChangesOf,
+  keptRevocationsOf,
+  repeatTag,
+  withKeptChanges,
+  withKeptRevocations
+} from '../../core/records/authority/trust-extensions.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import {
   entriesOf,
@@ -34,12 +33,17 @@ import {
   toList
 } from '../../core/trust/merged-revokes.ts'
 import { isAmong, keptInvitesOf } from '../../core/trust/revocations.ts'
-import type { KnownRevoke } from '../../core/trust/state/known-statement.ts'
+import type { KnownChange, KnownRevoke } from '../../core/trust/state/known-statement.ts'
 import { countSigners, hasKey, hasQuorum, roleMembers } from '../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { allChanges, changeRef } from '../../core/trust/state/variable-changes.ts'
 import { currentTrust, statementHead } from './control.ts'
 import { createDraft, type Draft } from './request.ts'
 import { singleRevokesMax, slotsMax } from './revoke.ts'
+
+// Lets revocations outlast the enrol keys that signed them. A revoke counts only while its signer
+// has that role, since a removed key could otherwise backdate new ones. So the trust that removes
+// the key lists what the key has revoked, and a remaining key repeats what does not fit.
 
 /** Revocations by their content. `entries` are invites and slots, as in a merged revoke. */
 export interface Revoked {
@@ -216,4 +220,28 @@ function paddedKey(bytes: Bytes): Bytes {
 function inChunks<T>(values: readonly T[], size: number): readonly (readonly T[])[] {
   const length = Math.ceil(values.length / size)
   return Array.from({ length }, (_, index) => values.slice(index * size, (index + 1) * size))
+}
+
+function withoutQuorum(trustState: TrustState, next: Trust): readonly KnownChange[] {
+  return allChanges(trustState).filter((known) => !hasQuorum(countSigners(next, 'release', known)))
+}
+
+/** A raised epoch keeps none, since its purpose is to end what stolen keys have signed. */
+export function keepChanges(trustState: TrustState, next: Trust): Trust {
+  const isNewEpoch = next.epoch !== trustState.trust?.body.epoch
+  const kept = withKeptChanges(
+    next,
+    isNewEpoch ? [] : withoutQuorum(trustState, next).map(({ id }) => id)
+  )
+  if (kept !== null) return kept
+  throw new OtaError('OVER_LIMIT', 'the trust cannot keep so many changes of variables', {
+    hint: 'set them again in fewer changes, with: ota-publish env import FILE'
+  })
+}
+
+/** The changes that are in force now, and would not be under `next`. */
+export function lapsingChanges(trustState: TrustState, next: Trust): readonly KnownChange[] {
+  return withoutQuorum(trustState, next).filter(
+    (known) => !keptChangesOf(next).has(changeRef(known))
+  )
 }

@@ -1,7 +1,6 @@
 /** Warns of counts that only grow, while there is time to act. */
-import { shellQuote } from '../../core/base/shell.ts'
+import { escapeText, shellQuote } from '../../core/base/format-text.ts'
 import { equal } from '../../core/base/bytes.ts'
-import { escapeText } from '../../core/base/format-text.ts'
 import { permanentStatementsMax } from '../../core/base/limits.ts'
 import { drawValues } from '../../core/trust/draw.ts'
 import { roleMembers } from '../../core/trust/state/quorum.ts'

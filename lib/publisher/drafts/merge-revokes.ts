@@ -3,7 +3,7 @@ import { equal, type Bytes } from '../../core/base/bytes.ts'
 import {
   inServiceExtension,
   type NamedOutcomes
-} from '../../core/records/authority/in-service-extension.ts'
+} from '../../core/records/authority/release-extensions.ts'
 import type { Revoke } from '../../core/records/authority/revoke.ts'
 import { revokedClaimsOf } from '../../core/records/authority/revoked-claims.ts'
 import {

@@ -17,7 +17,7 @@ import {
 import { toZ32, toShortZ32 } from '../../core/trust/z32.ts'
 import { isNewestEra } from '../../core/trust/queries/state-digest.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
-import { DelegatingError } from '../../core/base/delegating-error.ts'
+import { DelegatingError } from '../../core/base/errors.ts'
 
 /** An extra signature on a known release, to count under the next trust. */
 export interface ReleaseAnswer {

@@ -1,5 +1,5 @@
 /** Refuses a draft that statements signed since have made wrong. */
-import { compare, toHex } from '../../core/base/bytes.ts'
+import { compare, equal, toHex } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText, listFirst, pluralize } from '../../core/base/format-text.ts'
 import { retirementOf, type Control } from '../../core/records/authority/control.ts'
@@ -10,8 +10,10 @@ import type { KnownChange } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { channelChanges } from '../../core/trust/state/variable-changes.ts'
-import { lapsingChanges } from './kept-variables.ts'
-import { draftName, type Draft } from './request.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
+import { signingSlots } from '../keys/signing-journal.ts'
+import { lapsingChanges } from './kept-revocations.ts'
+import { draftFromStatement, draftName, type Draft } from './request.ts'
 
 const shownMax = 8
 
@@ -83,4 +85,28 @@ function whyChangeOutdated(
 
 function namesOf({ edits }: KnownChange['body']): readonly string[] {
   return edits.map(({ name }) => name)
+}
+
+/** Throws `EQUIVOCATION` if another statement in force has the draft's number. */
+export function refuseTakenNumber(trustState: TrustState, draft: Draft): void {
+  // Committing a published statement again only adds signatures.
+  if (trustState.held.get(toHex(draft.id))?.settled === true) return
+  // The first slot is the statement's own number. Admission checks draw numbers.
+  const [wanted] = signingSlots(draft.network, draft.body)
+  if (wanted === undefined) return
+  for (const { parsed, status } of trustState.held.values()) {
+    const { id, statement } = parsed.known
+    // A home cannot admit a statement from before its checkpoint, but older nodes have.
+    const isInForce =
+      status.tag === 'admitted' ||
+      (status.tag === 'pending' && status.code === 'TRUST_GAP' && status.have >= status.need)
+    if (parsed.tag !== draft.body.tag || !isInForce || equal(id, draft.id)) continue
+    const [taken] = signingSlots(draft.network, draftFromStatement(statement).body)
+    if (taken?.slot !== wanted.slot) continue
+    const label = parsed.tag === 'release' ? ` "${escapeText(parsed.known.body.label)}"` : ''
+    throw new OtaError('EQUIVOCATION', `${wanted.text} is taken by ${toShortZ32(id)}${label}`, {
+      hint: 'nothing was published; propose and sign it again to use the next number',
+      facts: { place: wanted.text, taken: toZ32(id) }
+    })
+  }
 }

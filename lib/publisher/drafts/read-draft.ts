@@ -1,10 +1,9 @@
 /** Resolves the draft that a user names by a request file or a statement id. */
-import { orNull } from '../../core/base/errors.ts'
+import { DelegatingError, orNull } from '../../core/base/errors.ts'
 import type { PublisherContext } from '../context.ts'
 import { draftFromStatement, readRequest, type Draft } from './request.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { findByIdPrefix } from '../../core/trust/find-by-id-prefix.ts'
-import { DelegatingError } from '../../core/base/delegating-error.ts'
 
 /** Loads a draft from a request file or by the id of a stored statement. */
 export async function readDraft(

@@ -12,7 +12,12 @@ import {
 } from '../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Release, Source } from '../../core/records/authority/release.ts'
-import { requirementsExtension } from '../../core/records/authority/requirements-extension.ts'
+import {
+  inServiceExtension,
+  reportersExtension,
+  requirementsExtension,
+  type NamedOutcomes
+} from '../../core/records/authority/release-extensions.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -28,12 +33,7 @@ import { createDraft, type Draft } from './request.ts'
 import { normalizeLine, normalizeNote } from '../../core/base/user-text.ts'
 import { withAssetPrefetch } from '../pack/asset-rollout.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
-import {
-  inServiceExtension,
-  type NamedOutcomes
-} from '../../core/records/authority/in-service-extension.ts'
 import { dataFormatExtension, dataFormatOfRules } from '../../core/records/authority/data-format.ts'
-import { reportersExtension } from '../../core/records/authority/reporters-extension.ts'
 import { findStoredRelease, storedReleases } from '../../core/trust/state/derive-state.ts'
 import { retirementOf, type Retirement } from '../../core/records/authority/control.ts'
 import { withoutRevision } from '../../core/base/version-order.ts'

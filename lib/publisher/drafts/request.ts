@@ -1,14 +1,15 @@
 /** Drafts, and the request and answer (signature) files exchanged to sign them. */
+import { basename, dirname, join } from 'node:path'
 import { unreachable } from '../../core/base/assert.ts'
 import { equal, type Bytes } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
+import { attempt, isOtaError, OtaError } from '../../core/base/errors.ts'
 import type { Disk } from '../../core/base/ports.ts'
+import { decodeEntry } from '../../core/records/authority/signature-entries.ts'
 import {
   decodeBody,
   encodeBody,
   type KnownBody
 } from '../../core/records/authority/statement-body.ts'
-import { decodeEntry } from '../../core/records/authority/signature-entries.ts'
 import {
   encodeCanonical,
   type Body,
@@ -16,13 +17,13 @@ import {
   type Statement
 } from '../../core/records/authority/statement.ts'
 import { decodeAnswer, decodeRequest, encodeRequest } from '../../core/records/signer-exchange.ts'
-import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { zeroNetworkId, statementId } from '../../core/trust/ids.ts'
+import { statementId, zeroNetworkId } from '../../core/trust/ids.ts'
 import { verify } from '../../core/trust/keys.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
-import type { ReleaseAnswer } from './orphaned-releases.ts'
 import { readFileOfKind } from '../keys/file-kinds.ts'
+import type { ReleaseAnswer } from './orphaned-releases.ts'
 
 /** A statement awaiting signatures. */
 export interface Draft {
@@ -139,4 +140,22 @@ export function draftName(draft: Draft): string {
     default:
       return unreachable(draft.body)
   }
+}
+
+/** Reads the files that `sign` names after the request file, such as `stable-2.ben.sig`. */
+export async function answersBeside(
+  publisher: PublisherContext,
+  request: string,
+  draft: Draft,
+  warn: (text: string) => void
+): Promise<readonly Entry[]> {
+  const entries: Entry[] = []
+  for (const name of await publisher.disk.list(dirname(request))) {
+    if (!name.startsWith(`${basename(request, '.req')}.`) || !name.endsWith('.sig')) continue
+    const path = join(dirname(request), name)
+    const read = await attempt(() => readAnswers(publisher, [path], draft, []))
+    if (isOtaError(read)) warn(`ignored: ${read.message}`)
+    else entries.push(...read.own)
+  }
+  return entries
 }

@@ -5,7 +5,7 @@ import {
   revokedClaimsMax,
   type SlotClaim
 } from '../../core/records/authority/revoked-claims.ts'
-import { repeatTag } from '../../core/records/authority/kept-revocations.ts'
+import { repeatTag } from '../../core/records/authority/trust-extensions.ts'
 import { revokedSlotsOf } from '../../core/trust/revocations.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
@@ -14,7 +14,7 @@ import { currentTrust, statementHead } from './control.ts'
 import {
   inServiceExtension,
   type NamedOutcomes
-} from '../../core/records/authority/in-service-extension.ts'
+} from '../../core/records/authority/release-extensions.ts'
 
 /** Maximum slots per statement. */
 export const slotsMax = 256

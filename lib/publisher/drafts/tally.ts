@@ -1,7 +1,7 @@
 /** Counts a draft's signatures against the quorums it needs. */
-import { shellQuote } from '../../core/base/shell.ts'
+import { escapeText, shellQuote } from '../../core/base/format-text.ts'
 import { equal, toHex, type Bytes, compareText } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
+import { DelegatingError, OtaError } from '../../core/base/errors.ts'
 import { decodeEntry, normaliseEntries } from '../../core/records/authority/signature-entries.ts'
 import type { Member, RoleName } from '../../core/records/authority/roles.ts'
 import type { Entry, Signature } from '../../core/records/authority/statement.ts'
@@ -9,8 +9,6 @@ import type { Trust } from '../../core/records/authority/trust.ts'
 import { trustKeys, countSigners, hasKey, roleMembers } from '../../core/trust/state/quorum.ts'
 import { checkProof } from '../../core/trust/draw.ts'
 import { draftName, isValidEntry, type Draft } from './request.ts'
-import { DelegatingError } from '../../core/base/delegating-error.ts'
-import { escapeText } from '../../core/base/format-text.ts'
 
 export interface TallyOptions {
   /** The newest known trust, which determines the signers. */

@@ -3,31 +3,33 @@ import { toHex, equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { ROLE, type Member, type Role, type RoleName } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
-import { wireVersions } from '../../core/records/frames/version-exchange.ts'
+import { wireVersions } from '../../core/records/frames/connection.ts'
 import type { Card } from '../../core/records/signer-exchange.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { listedReaderKey } from '../../core/records/authority/privacy.ts'
 import {
+  feedOwnersOf,
   rotatedKeysOf,
+  withFeedOwners,
   withRotatedKeys,
+  type FeedOwner,
   type KeptInvite,
   type RotatedKey
-} from '../../core/records/authority/kept-invites.ts'
+} from '../../core/records/authority/trust-extensions.ts'
 import { revokedClaimsOf } from '../../core/records/authority/revoked-claims.ts'
 import { isAmong, keptInvitesOf, revokedSlotsOf } from '../../core/trust/revocations.ts'
 import { hasKey, roleMembers, trustKeys } from '../../core/trust/state/quorum.ts'
 import { currentTrust } from './control.ts'
 import { builderOf, checkThresholds, drawSignerOf, memberOf, withPrivacy } from './initial-trust.ts'
 import { createDraft, type Draft } from './request.ts'
-import { keepRevocations, removedEnrolKeys, withoutRevokesOf } from './kept-revocations.ts'
-import { keepChanges } from './kept-variables.ts'
+import {
+  keepChanges,
+  keepRevocations,
+  removedEnrolKeys,
+  withoutRevokesOf
+} from './kept-revocations.ts'
 import { nextDrawNumber } from './release.ts'
 import { feedsMax } from '../../core/base/limits.ts'
-import {
-  feedOwnersOf,
-  withFeedOwners,
-  type FeedOwner
-} from '../../core/records/authority/feed-owners.ts'
 
 export interface NewRoleMember {
   readonly role: RoleName

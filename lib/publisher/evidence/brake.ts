@@ -10,7 +10,7 @@ import {
   brakesPerEpoch,
   withinQuota,
   type QuotaFacts
-} from '../../core/evidence/roles/brake-quota.ts'
+} from '../../core/evidence/roles/brake-store.ts'
 import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { isLifted, resumeNumber } from '../../core/trust/queries/release-permission.ts'
 import type { EvidenceJournalEntry } from './journal.ts'

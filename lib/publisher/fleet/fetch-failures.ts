@@ -6,7 +6,7 @@ import { SECOND } from '../../core/base/units.ts'
 import { decodeFailureReport, type ReportedFailure } from '../../core/records/failure-report.ts'
 import type { FailureAnswer } from '../../core/records/frames/failures.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
-import { openSealed } from '../../core/trust/private/signer-box.ts'
+import { openSealed } from '../../core/trust/private/readers.ts'
 import type { PublisherPeer } from '../network/publisher-peer.ts'
 import type { NodeRow } from './types.ts'
 

@@ -4,7 +4,7 @@
  */
 import type { Outlook, Problem } from '../../core/problems/types.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
-import type { RunningProcesses } from '../../core/records/running-processes.ts'
+import type { RunningProcesses } from '../../core/records/process-status.ts'
 import type { NodePace } from '../../core/records/node-pace.ts'
 import type { NodePause } from '../../core/records/node-pause.ts'
 import type { Observation } from '../../core/records/observation.ts'

@@ -1,8 +1,14 @@
 /** Creates, unlocks, imports and exports encrypted signing keys. */
 import { alloc, concat, copy, equal, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
+import { userFileBytesMax } from '../../core/base/limits.ts'
+import { listedReaderKey } from '../../core/records/authority/privacy.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import type { Delegate } from '../../core/trust/delegation.ts'
 import { buildAnchor } from '../../core/trust/draw.ts'
 import { isKey, keyPairFromSeed, sign, verify, type KeyPair } from '../../core/trust/keys.ts'
+import { boxPairOf, type BoxPair } from '../../core/trust/private/box.ts'
+import { deriveReaderPair, readerRoles } from '../../core/trust/private/readers.ts'
 import {
   boxCost,
   boxNonceBytes,
@@ -11,9 +17,10 @@ import {
   sealSecret,
   wipe
 } from '../../core/trust/secretbox.ts'
+import { roleMembers } from '../../core/trust/state/quorum.ts'
+import { fromLine, readLineFile, toLine } from '../../core/trust/z32-file.ts'
 import type { PublisherContext } from '../context.ts'
 import { createCard } from './card.ts'
-import type { Delegate } from '../../core/trust/delegation.ts'
 import {
   checkLabel,
   decodeKeyExport,
@@ -23,10 +30,8 @@ import {
   type KeyFile,
   type KeyInfo
 } from './key-codec.ts'
-import { fromLine, readLineFile, toLine } from '../../core/trust/z32-file.ts'
 
 export type { KeyInfo } from './key-codec.ts'
-import { userFileBytesMax } from '../../core/base/limits.ts'
 
 /** A local or external key that is ready to sign. */
 export interface SigningKey extends KeyInfo {
@@ -328,4 +333,49 @@ function keyPath(publisher: PublisherContext, label: string): string {
 
 function feedPath(publisher: PublisherContext, label: string): string {
   return `${publisher.paths.feeds}/${label}.feed`
+}
+
+/** Selects a local key that may decrypt, preferably of the given kind. Throws `NO_KEY`. */
+export async function selectReaderKey(
+  publisher: PublisherContext,
+  trust: Trust,
+  { label, isExternal }: { readonly label: string | null; readonly isExternal: boolean }
+): Promise<KeyInfo> {
+  const readers = readerRoles.flatMap((role) => roleMembers(trust, role))
+  const candidates = (await listKeys(publisher)).filter(
+    (info) =>
+      (label ?? info.label) === info.label && readers.some(({ key }) => equal(key, info.key))
+  )
+  const chosen = candidates.find((info) => info.isExternal === isExternal) ?? candidates[0]
+  if (chosen !== undefined) return chosen
+  const text = label === null ? 'no local key can decrypt' : `key "${label}" cannot decrypt`
+  throw new OtaError('NO_KEY', text, {
+    hint: 'use a key with the role root, release, enrol or build: see ota-publish trust show'
+  })
+}
+
+/** The public key that a card must carry for this signer, if any. */
+export async function externalReaderKey(key: SigningKey): Promise<Bytes | undefined> {
+  return key.isExternal ? (await deriveReaderPair(key.key, key.sign)).key : undefined
+}
+
+/** The pair with which an open signing key decrypts. Throws `NO_KEY` if it has none. */
+export async function readerPairOf(
+  trust: Trust,
+  key: SigningKey & { readonly pair?: KeyPair }
+): Promise<BoxPair> {
+  const listed = listedReaderKey(trust, key.key)
+  if (listed === null) {
+    if (key.pair !== undefined) return boxPairOf(key.pair)
+    throw new OtaError('NO_KEY', `the trust lists no reader key for external key "${key.label}"`, {
+      hint: key.isExternal
+        ? 'in a private network, write it with "keys card" and add it with "trust propose --card"'
+        : 'omit --sign-with'
+    })
+  }
+  const pair = await deriveReaderPair(key.key, key.sign)
+  if (equal(pair.key, listed)) return pair
+  throw new OtaError('NO_KEY', `the signer of "${key.label}" did not reproduce its reader key`, {
+    hint: 'decrypting needs deterministic Ed25519 signatures (RFC 8032)'
+  })
 }

@@ -1,14 +1,24 @@
-/** Finds the node that an operator means. Nodes choose their names, so any doubt is an error. */
+/** Finds the nodes that a command's argument means: by a server's name, a node's key, or the key of a report. */
+import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
-import { revokedAtMs, type Revocations as Revokes } from '../../core/trust/revocations.ts'
-import { fromZ32 } from '../../core/trust/z32.ts'
-import { isSameSlot, type KnownNode, type KnownSlot } from './known-nodes.ts'
+import type { PoolView } from '../../core/evidence/pool-view.ts'
+import { findByIdPrefix } from '../../core/trust/find-by-id-prefix.ts'
+import {
+  revokedAtMs,
+  type Revocations,
+  type Revocations as Revokes
+} from '../../core/trust/revocations.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
+import type { PublisherHome } from '../trust-store.ts'
+import { isSameSlot, readKnownNodes, type KnownNode, type KnownSlot } from './known-nodes.ts'
 
 const minPrefixLength = 6
 const maxListed = 8
 const distinctScripts = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}]/u
 
+// oxlint-disable-next-line messages/no-matching -- The text is an argument of a command.
 export const isFullKey = (text: string): boolean => /^[a-z0-9]{52}$/.test(text)
 
 /**
@@ -128,4 +138,72 @@ export function liveSlots({ key, slots }: KnownNode, trustState: Revokes): reado
 
 export function isRevoked(node: KnownNode, trustState: Revokes): boolean {
   return node.slots.length > 0 && liveSlots(node, trustState).length === 0
+}
+
+interface Service {
+  readonly key: string
+  readonly name: string
+  readonly channel: string | null
+  readonly state: string
+  readonly member: boolean
+}
+
+/**
+ * Returns at least one, and at most one for each channel. Throws `USAGE` if there is none, or if
+ * nodes that are not one server's could be meant.
+ */
+export function findServices<T extends Service>(
+  all: readonly T[],
+  { text, channel }: { readonly text: string; readonly channel: string | null },
+  trustState: Revocations
+): readonly T[] {
+  const find = (rows: readonly T[]): T[] => {
+    const unseen = { slots: [], seenMs: 0 }
+    const known = rows.map(({ key, name }) => ({ ...unseen, key, names: [{ name, seenMs: 0 }] }))
+    const key = findNode(known, text, trustState)?.key
+    return rows.filter((row) => row.key === key)
+  }
+  const findAll = (rows: readonly T[]): T[] => {
+    const named = rows.filter(({ name }) => name === text)
+    const channels = new Set(named.map((row) => row.channel))
+    const isOneServer = channels.size > 1 && named.every((row) => row.member === named[0]?.member)
+    if (!isOneServer) return find(rows)
+    return [...channels].flatMap((one) => find(rows.filter((row) => row.channel === one)))
+  }
+  const rows = all.filter((row) => row.channel === (channel ?? row.channel))
+  // A replaced machine stays listed for a week, often under the same name.
+  const online = findAll(rows.filter(({ state }) => state !== 'offline'))
+  const found = online.length > 0 ? online : findAll(rows)
+  if (found.length > 0) return found
+  const where = channel === null ? '' : ` on channel ${escapeText(channel)}`
+  throw new OtaError('USAGE', `no node "${escapeText(text)}" is known${where}`, {
+    hint: 'give a name or key that "ota-publish nodes" shows'
+  })
+}
+
+/**
+ * Completes keys as `nodes` and `status` show them. Names are not accepted, since a node that lies
+ * can take any. Throws `USAGE` unless a text is a whole key, or the start of exactly one known key.
+ */
+export async function findReportingKeys(
+  { publisher, authority, pool }: PublisherHome & { readonly pool: PoolView },
+  { id }: KnownRelease,
+  texts: readonly string[]
+): Promise<readonly Bytes[]> {
+  if (texts.length === 0) return []
+  // A node that lies may send nothing but its reports.
+  const heard = [...pool.reporters(toHex(id)), ...pool.members(publisher.clock.wallMs())]
+  const known = [
+    ...heard.map(({ key }) => key),
+    ...(await readKnownNodes(publisher)).map(({ key }) => fromZ32(key)),
+    ...authority.trustState.controls.flatMap(({ body }) => body.exclude)
+  ]
+  const keys = texts.map((text) => {
+    if (isFullKey(text)) return fromZ32(text)
+    if (known.some((key) => toZ32(key).startsWith(text))) return findByIdPrefix(text, known, 'node')
+    throw new OtaError('USAGE', `no known node has a key that starts with "${escapeText(text)}"`, {
+      hint: 'for the whole keys, run: ota-publish nodes --long'
+    })
+  })
+  return [...new Map(keys.map((key) => [toHex(key), key])).values()]
 }

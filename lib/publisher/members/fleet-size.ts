@@ -1,17 +1,20 @@
 import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
+import { pluralize } from '../../core/base/format-text.ts'
+import { formatDuration } from '../../core/base/quantities.ts'
+import { HOUR } from '../../core/base/units.ts'
+import { planRules } from '../../core/evidence/modes.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
+import type { PublisherContext } from '../context.ts'
 import {
   judgeSilence,
   rememberedMembers,
   silenceTimes,
   type SilentMembers
 } from './channel-size.ts'
-import { HOUR } from '../../core/base/units.ts'
-import type { PublisherContext } from '../context.ts'
-import { readKnownNodes } from './known-nodes.ts'
-import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { pluralize } from '../../core/base/format-text.ts'
-import { formatDuration } from '../../core/base/quantities.ts'
+import { isRevoked } from './find-node.ts'
+import { readKnownNodes, retentionMs, type KnownNode } from './known-nodes.ts'
 
 /** An older census produces a warning. */
 const FRESH_MS = 3 * HOUR
@@ -82,7 +85,6 @@ export async function rememberedInstallations(
   trustState: TrustState,
   channel: string
 ): Promise<number | null> {
-  const { countInstallations } = await import('./audience.ts')
   const query = { channel, nowMs: publisher.clock.wallMs() }
   return countInstallations(await readKnownNodes(publisher), trustState, query)
 }
@@ -130,4 +132,31 @@ export async function writeCensus(
   nodes: number
 ): Promise<void> {
   await disk.writeDurable(`${paths.home}/census`, fromText(`${nodes} ${clock.wallMs()}\n`))
+}
+
+/**
+ * The number of a channel's members that were seen lately, if they need an intermittent plan: most use
+ * the library. It does not matter whether they are online, since their users decide when they restart.
+ */
+export function countInstallations(
+  known: readonly KnownNode[],
+  trustState: TrustState,
+  { channel, nowMs }: { readonly channel: string; readonly nowMs: number }
+): number | null {
+  const isOpen = trustState.trust?.body.membership === 'open'
+  const isMember = (node: KnownNode): boolean =>
+    isOpen || (node.slots.length > 0 && !isRevoked(node, trustState))
+  const onChannel = known.filter((node) => node.channel === channel)
+  const seen = onChannel.filter(({ seenMs }) => nowMs - seenMs < retentionMs)
+  const members = seen.filter(isMember)
+  if (members.length > 0) return areMostPrograms(members) ? members.length : null
+  if (onChannel.some((node) => isMember(node) && node.program === undefined)) return null
+  // The author's own installation may be the only tester, and may not have run lately.
+  const last = admittedReleases(trustState, channel)[0]?.body.policy
+  if (last !== undefined && planRules(last).isIntermittent) return last.plan.nodes
+  return areMostPrograms(seen) ? 1 : null
+}
+
+function areMostPrograms(nodes: readonly KnownNode[]): boolean {
+  return 2 * nodes.filter(({ program }) => program !== undefined).length > nodes.length
 }

@@ -2,7 +2,7 @@
 import { median } from '../../core/base/collections.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
-import { maxClockSkewMs as aheadMsMax } from '../../core/evidence/offer-results.ts'
+import { maxClockSkewMs as aheadMsMax } from '../../core/evidence/gossip-interface.ts'
 import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
 import type { PublisherContext, OperationOptions } from '../context.ts'
 import type { Evidence } from '../../core/records/evidence/types.ts'

@@ -1,7 +1,7 @@
 import type { NodePoller } from '../fleet/node-poller.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import type { Authority } from '../../core/authority/authority.ts'
-import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
+import { DelegatingError, errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import type { Log } from '../../core/base/ports.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
 import { inBackground } from '../../core/base/resource.ts'
@@ -18,7 +18,6 @@ import { PublisherPeer, type PublisherNetworkOptions } from './publisher-peer.ts
 import { readSeederRecord, writeSeederRecord } from './seeder-record.ts'
 import { homeEndpoint, saveReachedPeers, type HomeEndpoint } from './home-address.ts'
 import { formatBootstrap } from './settings.ts'
-import { DelegatingError } from '../../core/base/delegating-error.ts'
 import type { NoPeersCause } from '../../net/gossip/discovery/no-peers.ts'
 
 export interface SessionOptions extends PublisherHome {

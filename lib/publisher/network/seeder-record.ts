@@ -3,7 +3,7 @@ import * as json from '../../core/records/json-format.ts'
 import { fromText, toText } from '../../core/base/bytes.ts'
 import type { PublisherContext } from '../context.ts'
 import { tryHomeLock } from '../home/home-locks.ts'
-import { DelegatingError } from '../../core/base/delegating-error.ts'
+import { DelegatingError } from '../../core/base/errors.ts'
 
 const format = json.struct({
   /** `HOST:PORT#KEY`, reachable from this machine. */

@@ -12,7 +12,7 @@ import {
 } from '../drafts/control.ts'
 import type { Draft } from '../drafts/request.ts'
 import { highestSigned } from '../keys/signing-journal.ts'
-import { findReportingKeys } from '../members/reporting-keys.ts'
+import { findReportingKeys } from '../members/find-node.ts'
 import {
   whyAbortMovesNothing,
   whyResumeMovesNothing,

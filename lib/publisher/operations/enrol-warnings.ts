@@ -1,7 +1,6 @@
 import { equal } from '../../core/base/bytes.ts'
 import { escapeText, pluralize } from '../../core/base/format-text.ts'
-import { rotatedKeysOf } from '../../core/records/authority/kept-invites.ts'
-import { keptRevocationsOf } from '../../core/records/authority/kept-revocations.ts'
+import { keptRevocationsOf, rotatedKeysOf } from '../../core/records/authority/trust-extensions.ts'
 import type { Member } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { listedInvites } from '../../core/trust/private/current-group.ts'
@@ -11,7 +10,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { contentOf, countOf, without, withoutRevokesOf } from '../drafts/kept-revocations.ts'
 import type { Operation } from '../context.ts'
 import { nameInvites, replaceInviteSteps } from '../private/record-warnings.ts'
-import { isPrivateNetwork } from '../private/usable-record.ts'
+import { isPrivateNetwork } from '../private/key-record.ts'
 
 type Out = Pick<Operation, 'out'>
 

@@ -7,7 +7,7 @@ import type { Floor } from '../../core/records/authority/common-fields.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Release } from '../../core/records/authority/release.ts'
 import { presets, type PlanCensus, withFixes } from '../../core/rollout/plan/presets.ts'
-import { reportersOf } from '../../core/records/authority/reporters-extension.ts'
+import { reportersOf } from '../../core/records/authority/release-extensions.ts'
 import { minPlanDurationMs } from '../../core/rollout/plan/duration.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
@@ -22,8 +22,7 @@ import {
   type ChannelCount,
   type FleetSize
 } from '../members/fleet-size.ts'
-import { currentRelease, refuseOtherApp } from '../guards/app-name.ts'
-import { refuseMissingParams } from '../guards/missing-params.ts'
+import { currentRelease, refuseMissingParams, refuseOtherApp } from '../guards/forgotten.ts'
 import { refuseForeignBinary } from '../guards/foreign-binary.ts'
 import { signedNumbers } from '../keys/signing-journal.ts'
 import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack/pack.ts'
@@ -33,9 +32,9 @@ import { reportSilence } from '../release/roll-call.ts'
 import { readPlan, readPlanHead, protectOpenNetwork, withDefaultPace } from '../drafts/read-plan.ts'
 import { withTesters } from '../../core/records/authority/pace-extension.ts'
 import { resolveInHome } from '../home/release-argument.ts'
-import { warnOfExpiry } from '../home/trust-expiry.ts'
+import { warnOfExpiry } from '../home/trust-renewal.ts'
 import { matchingArtifact, previousRelease } from '../pack/previous-release.ts'
-import { isPrivateNetwork } from '../private/usable-record.ts'
+import { isPrivateNetwork } from '../private/key-record.ts'
 import {
   asCheckedRollback,
   asHotfix,

@@ -1,10 +1,9 @@
 /** Signs and publishes the revokes that keep those of a removed key's revocations which the trust does not list. */
 import type { Authority } from '../../core/authority/authority.ts'
 import { equal } from '../../core/base/bytes.ts'
-import { DelegatingError } from '../../core/base/delegating-error.ts'
-import { orNull } from '../../core/base/errors.ts'
+import { DelegatingError, orNull } from '../../core/base/errors.ts'
 import { pluralize } from '../../core/base/format-text.ts'
-import { keptRevocationsOf } from '../../core/records/authority/kept-revocations.ts'
+import { keptRevocationsOf } from '../../core/records/authority/trust-extensions.ts'
 import { decodeStatement, encodeStatement } from '../../core/records/authority/statement.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { isMerged } from '../../core/trust/merged-revokes.ts'

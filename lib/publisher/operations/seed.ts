@@ -21,7 +21,7 @@ import {
   tryBuildTree
 } from '../network/release-cores.ts'
 import type { Operation, OperationOptions } from '../context.ts'
-import { warnOfExpiry } from '../home/trust-expiry.ts'
+import { warnOfExpiry } from '../home/trust-renewal.ts'
 import { packedFolder } from '../pack/pack.ts'
 import { createExportDeps } from '../network/export-deps.ts'
 

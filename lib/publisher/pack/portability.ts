@@ -1,9 +1,8 @@
 /** Advice for a folder that is packed on one system and runs on another. */
-import { shellQuote } from '../../core/base/shell.ts'
+import { escapeText, shellQuote } from '../../core/base/format-text.ts'
 import type { Manifest } from '../../core/artifact/manifest.ts'
 import { toText } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import { escapeText } from '../../core/base/format-text.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 

@@ -8,7 +8,7 @@ import { SECOND } from '../../core/base/units.ts'
 import {
   inServiceExtension,
   inServiceTag
-} from '../../core/records/authority/in-service-extension.ts'
+} from '../../core/records/authority/release-extensions.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import { type Release, treesKey } from '../../core/records/authority/release.ts'
 import { outcomesToName } from '../../core/rollout/outcome/in-service.ts'

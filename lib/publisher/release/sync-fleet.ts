@@ -10,10 +10,9 @@ import { NodePoller } from '../fleet/node-poller.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import { sampleScale } from '../fleet/rollout-state.ts'
 import { sleep } from '../../core/base/sleep.ts'
-import type { ChannelCount } from '../members/fleet-size.ts'
+import { countInstallations, type ChannelCount } from '../members/fleet-size.ts'
 import { mergeNodes, readKnownNodes } from '../members/known-nodes.ts'
 import { callRoll } from './roll-call.ts'
-import { countInstallations } from '../members/audience.ts'
 
 /** A count ends after this time, and then includes the nodes that have not answered. */
 const COUNT_MS = 10 * SECOND

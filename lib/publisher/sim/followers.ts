@@ -1,6 +1,6 @@
 /** Simulates the followers of a public network: nodes that decide like members, but send no reports. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
-import { cached } from '../../core/base/once.ts'
+import { cached } from '../../core/base/memoize.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { drawPosition, jitterMs, prefetchMs } from '../../core/evidence/draws.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'

@@ -17,7 +17,7 @@ import { WakePlanner } from './wake-planner.ts'
 import { simNodeKey, createSimPool, type SimFleet } from './fleet.ts'
 import type { SimNetwork } from './network.ts'
 import type { SimulationEnding } from './result.ts'
-import { cached } from '../../core/base/once.ts'
+import { cached } from '../../core/base/memoize.ts'
 
 export interface PartitionSideDeps {
   readonly fleet: SimFleet

@@ -1,5 +1,5 @@
 /** Gives simulated members each other's statuses, so that they take turns. No decision belongs here. */
-import { cached } from '../../core/base/once.ts'
+import { cached } from '../../core/base/memoize.ts'
 import type { Members, OtherMember, Step } from '../../core/rollout/analysis/turns.ts'
 
 /** What a member's status says about the release. */

@@ -4,10 +4,9 @@ import { basename } from 'node:path'
 import type { Disk } from '../../core/base/ports.ts'
 import { AppFolder } from './app-folder.ts'
 import { withAssets } from './assets.ts'
-import { detectApp } from './detect.ts'
+import { detectApp, missingProgramNote } from './detect.ts'
 import { applicableNotes, defaultPort, guessOf, type Guess } from './guess.ts'
 import { completeGuess, type Ask } from './questions.ts'
-import { missingProgramNote } from './source-code.ts'
 import { withStopSignals } from './workers.ts'
 
 export interface SuggestedOtaJson {

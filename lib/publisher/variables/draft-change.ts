@@ -14,10 +14,9 @@ import {
   listEarlier,
   type FleetView
 } from '../../core/variables/current.ts'
-import { statementHead } from '../drafts/control.ts'
+import { currentTrust, statementHead } from '../drafts/control.ts'
 import { createDraft, type Draft } from '../drafts/request.ts'
-import { requireUsableRecord } from '../private/usable-record.ts'
-import { currentTrust } from '../drafts/control.ts'
+import { requireUsableRecord } from '../private/key-record.ts'
 
 /** The key record must have room for the keys of releases too. */
 const groupsMax = earlierGroupsMax - 32

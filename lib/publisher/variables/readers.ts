@@ -1,6 +1,6 @@
 /** Tells who can read a channel's variables, and what someone who loses access has known. */
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
-import { channelKeysOf } from '../../core/records/authority/channel-keys.ts'
+import { channelKeysOf } from '../../core/records/authority/key-record.ts'
 import { limitedInvites } from '../../core/trust/private/channel-boxes.ts'
 import { listedInvites } from '../../core/trust/private/current-group.ts'
 import { heldRecords } from '../../core/trust/private/held-records.ts'

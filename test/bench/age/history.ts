@@ -5,7 +5,7 @@ import { noop } from '../../../lib/core/base/noop.ts'
 import {
   inServiceExtension,
   inServiceTag
-} from '../../../lib/core/records/authority/in-service-extension.ts'
+} from '../../../lib/core/records/authority/release-extensions.ts'
 import { encodeEntry } from '../../../lib/core/records/authority/signature-entries.ts'
 import { encodeStatement } from '../../../lib/core/records/authority/statement.ts'
 import { decodeInviteFile } from '../../../lib/core/records/signer-exchange.ts'

@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { KIB } from '../../../lib/core/base/units.ts'
-import { arrivalMs } from '../../../lib/core/evidence/membership/departures.ts'
+import { arrivalMs } from '../../../lib/core/evidence/membership/membership-store.ts'
 import { run } from '../delta/run-command.ts'
 import { familyOf, familyTicks, readIfPresent } from '../release/processes.ts'
 import { addStatements, writeDeparted } from './history.ts'

@@ -1,5 +1,5 @@
 import type { Random } from '../../../lib/core/base/ports.ts'
-import { FANOUT } from '../../../lib/net/gossip/evidence/fanout.ts'
+import { FANOUT } from '../../../lib/net/gossip/evidence/want-list.ts'
 import { EventQueue } from './event-queue.ts'
 import type { Graph } from './graph.ts'
 import { hopMs, type Outcome } from './outcome.ts'

@@ -4,8 +4,11 @@ import { dirname } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { toText } from '../../../lib/core/base/bytes.ts'
 import { OtaError } from '../../../lib/core/base/errors.ts'
-import { migrateHome } from '../../../lib/core/migrations/migrate-home.ts'
-import { overlayDisk, type OverlayDisk } from '../../../lib/core/migrations/overlay-disk.ts'
+import {
+  migrateHome,
+  overlayDisk,
+  type OverlayDisk
+} from '../../../lib/core/migrations/migrate-home.ts'
 import { tryDecodePointer } from '../../../lib/core/records/current-pointer.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
 import { canaryFormat } from '../../../lib/core/rollout/analysis/format.ts'

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
 import { noop } from '../../../lib/core/base/noop.ts'
-import { encodeDnsAnswer, parseDnsQuery } from '../../../lib/host/sandbox/egress/dns.ts'
+import { encodeDnsAnswer, parseDnsQuery } from '../../../lib/host/sandbox/egress/resolver.ts'
 
 const resolver = createSocket('udp4').bind(53)
 resolver.on('message', (query, { port, address }) => {

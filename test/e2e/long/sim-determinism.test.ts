@@ -4,7 +4,7 @@ import { alloc, toHex } from '../../../lib/core/base/bytes.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import { SimClock } from '../../../lib/publisher/sim/tick-scheduler.ts'
 import { randomFor, SeededRandom } from '../../../lib/publisher/sim/random.ts'
-import { summariseRuns } from '../../../lib/publisher/sim/summary.ts'
+import { summariseRuns } from '../../../lib/publisher/sim/result.ts'
 import {
   crash,
   longTimeout,

@@ -1,5 +1,5 @@
 /** One fault for each ground of the switch rule. A new ground does not compile until it has one. */
-import type { Ground } from '../../../lib/core/grounds/grounds.ts'
+import type { Ground } from '../../../lib/core/grounds/switch-rule.ts'
 import type { Mutant, Selector } from './mutant.ts'
 
 const rule = 'core/grounds/switch-rule.js'

@@ -45,7 +45,7 @@ export const variableMutants: Readonly<Record<string, Mutant>> = {
   },
   'variables-removed-signer': {
     description: 'a trust does not keep the changes of the signers that it removes',
-    edits: [['publisher/drafts/kept-variables.js', 'isNewEpoch ? []', 'true ? []']],
+    edits: [['publisher/drafts/kept-revocations.js', 'isNewEpoch ? []', 'true ? []']],
     search: 'variables'
   },
   'variables-rival': {

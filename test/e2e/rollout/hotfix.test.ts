@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import { inServiceExtension } from '../../../lib/core/records/authority/in-service-extension.ts'
+import { inServiceExtension } from '../../../lib/core/records/authority/release-extensions.ts'
 import { withImmediate } from '../../../lib/core/records/authority/pace-extension.ts'
 import { asHotfix, withoutStages } from '../../../lib/core/rollout/plan/immediate-plan.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'

@@ -26,7 +26,7 @@ import {
 } from '../../../lib/core/trust/private/key-tree.ts'
 import { Keyring } from '../../../lib/core/trust/private/keyring.ts'
 import { openRelease } from '../../../lib/core/trust/private/release-keys.ts'
-import { openSealed, sealToSigners } from '../../../lib/core/trust/private/signer-box.ts'
+import { openSealed, sealToSigners } from '../../../lib/core/trust/private/readers.ts'
 import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
 import {

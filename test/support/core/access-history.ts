@@ -5,11 +5,10 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { equal, fromText, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
-import { unlockKey } from '../../../lib/publisher/keys/key-store.ts'
-import { readerPairOf } from '../../../lib/publisher/keys/reader-key.ts'
+import { readerPairOf, unlockKey } from '../../../lib/publisher/keys/key-store.ts'
 import { openContext } from '../../../lib/publisher/open-context.ts'
 import { requireAuthority } from '../../../lib/publisher/trust-store.ts'
-import type { KeyRecord } from '../../../lib/core/records/authority/key-record.ts'
+import { channelKeysOf, type KeyRecord } from '../../../lib/core/records/authority/key-record.ts'
 import {
   decodeMembership,
   type Membership
@@ -34,7 +33,6 @@ import { toZ32, tryDecodeZ32 } from '../../../lib/core/trust/z32.ts'
 import type { PrivateTeam } from '../cli/private-team.ts'
 import { nodePair } from './statements.ts'
 import { loopback } from '../cli/in-process-cli.ts'
-import { channelKeysOf } from '../../../lib/core/records/authority/channel-keys.ts'
 import { channelPair, limitToChannel } from '../../../lib/core/trust/private/channel-boxes.ts'
 import { openValues } from '../../../lib/core/trust/private/variable-values.ts'
 import { allChanges } from '../../../lib/core/trust/state/variable-changes.ts'

@@ -7,7 +7,7 @@ import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import type { LauncherView } from '../../../lib/host/launcher/types.ts'
 import { socketPath } from '../../../lib/host/launcher/socket-path.ts'
 import { onLines, sendLine } from '../../../lib/host/launcher/json-lines.ts'
-import { signalGroup } from '../../../lib/host/system/signal-group.ts'
+import { signalGroup } from '../../../lib/host/system/deliver-signal.ts'
 import { callDaemon } from '../../../lib/net/control/client.ts'
 
 /** What `status --json` prints, at a fraction of its cost. Null while the daemon is down. */

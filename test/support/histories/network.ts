@@ -12,7 +12,7 @@ import type { OfferResult, SetView } from '../../../lib/core/evidence/gossip-int
 import { Pool } from '../../../lib/core/evidence/pool.ts'
 import { decodeEvidence } from '../../../lib/core/records/evidence/envelope.ts'
 import type { Evidence } from '../../../lib/core/records/evidence/types.ts'
-import { cached } from '../../../lib/core/base/once.ts'
+import { cached } from '../../../lib/core/base/memoize.ts'
 import { BYE } from '../../../lib/core/records/frames/connection.ts'
 import type { Contact } from '../../../lib/core/rollout/analysis/checks/cut-off.ts'
 import { ContactTracker } from '../../../lib/net/gossip/contact-tracker.ts'

@@ -33,7 +33,7 @@ import type { Network } from './network.ts'
 import { Publisher } from './publisher.ts'
 import type { Server } from './server.ts'
 import { outcomesToName } from '../../../lib/core/rollout/outcome/in-service.ts'
-import { inServiceExtension } from '../../../lib/core/records/authority/in-service-extension.ts'
+import { inServiceExtension } from '../../../lib/core/records/authority/release-extensions.ts'
 import type { FleetKnowledge } from '../../../lib/core/rollout/outcome/outcome.ts'
 import {
   asCheckedRollback,

@@ -7,7 +7,7 @@ import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { changeRef } from '../../../lib/core/trust/state/variable-changes.ts'
 import { judgedChanges, listEarlier } from '../../../lib/core/variables/current.ts'
 import { currentTrust, statementHead } from '../../../lib/publisher/drafts/control.ts'
-import { keepChanges } from '../../../lib/publisher/drafts/kept-variables.ts'
+import { keepChanges } from '../../../lib/publisher/drafts/kept-revocations.ts'
 import { createDraft } from '../../../lib/publisher/drafts/request.ts'
 import { changeProgress, hasChange } from '../../../lib/publisher/variables/change-result.ts'
 import {

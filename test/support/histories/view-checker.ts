@@ -1,6 +1,6 @@
 /** The rules for what nodes say: they agree, wait for nobody who is gone, and raise their alarms. */
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import { once } from '../../../lib/core/base/once.ts'
+import { once } from '../../../lib/core/base/memoize.ts'
 import { toShortZ32 } from '../../../lib/core/trust/z32.ts'
 import type { Checker } from './checker.ts'
 import type { Host, Network } from './network.ts'

@@ -1,5 +1,21 @@
 /** Test vectors for every gossip frame type. */
-import { decodeAddresses, encodeAddresses } from '../../../lib/core/records/frames/addresses.ts'
+import {
+  decodeAddresses,
+  decodeBehind,
+  decodeBye,
+  decodeData,
+  decodeExchange,
+  decodeProof,
+  decodeRuns,
+  encodeAddresses,
+  encodeBehind,
+  encodeBye,
+  encodeData,
+  encodeExchange,
+  encodeProof,
+  encodeRuns,
+  signerFrame
+} from '../../../lib/core/records/frames/connection.ts'
 import {
   statusFrame,
   statusHaveFrame,
@@ -10,7 +26,6 @@ import {
   failureAnswerFrame,
   failureRequestFrame
 } from '../../../lib/core/records/frames/failures.ts'
-import { signerFrame } from '../../../lib/core/records/frames/signer.ts'
 import { alloc, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import {
   decodeAuthIds,
@@ -21,38 +36,20 @@ import {
   encodeHeads
 } from '../../../lib/core/records/frames/authority.ts'
 import {
+  decodeBuckets,
   decodeHave,
+  decodeIds,
   decodePush,
+  decodeSums,
   decodeWant,
+  encodeBuckets,
   encodeHave,
+  encodeIds,
   encodePush,
+  encodeSums,
   encodeWant
 } from '../../../lib/core/records/frames/evidence.ts'
 import { decodeHello, encodeHello } from '../../../lib/core/records/frames/hello.ts'
-import {
-  decodeBye,
-  decodeData,
-  decodeExchange,
-  decodeProof,
-  encodeBye,
-  encodeData,
-  encodeExchange,
-  encodeProof
-} from '../../../lib/core/records/frames/connection.ts'
-import {
-  decodeBehind,
-  decodeRuns,
-  encodeBehind,
-  encodeRuns
-} from '../../../lib/core/records/frames/version-exchange.ts'
-import {
-  decodeBuckets,
-  decodeIds,
-  decodeSums,
-  encodeBuckets,
-  encodeIds,
-  encodeSums
-} from '../../../lib/core/records/frames/anti-entropy.ts'
 import { signingQueryFrame, signingReplyFrame } from '../../../lib/core/records/frames/signing.ts'
 
 const fill = (size: number, byte: number): Bytes => alloc(size).fill(byte)

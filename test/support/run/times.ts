@@ -31,6 +31,7 @@ export const alwaysInCi: Readonly<Record<string, string>> = {
   'e2e/feed/download-routes': 'downloads from peers and mirrors',
   'e2e/fleet/analysis-errors': 'the analysis of real requests',
   'e2e/fleet/fast-plan': 'a rollout on real daemons',
+  'e2e/fleet/peer-seeding': 'downloads between daemons',
   'e2e/histories/clusters': 'the histories of clusters',
   'e2e/histories/gross': 'the histories of failing releases',
   'e2e/histories/outages': 'the histories of outages',
@@ -40,6 +41,8 @@ export const alwaysInCi: Readonly<Record<string, string>> = {
   'e2e/offline/offline-guide': 'bundles',
   'e2e/package/readme': "the README's commands on the npm package",
   'e2e/rollout/hotfix': 'simulated hotfixes',
+  'e2e/rollout/shadow-phase': 'simulated shadow runs',
+  'e2e/rollout/staged-plan': 'simulated stages, and attacks on them',
   'e2e/updater/histories': 'the histories of apps that embed the library',
   'e2e/updater/online': 'the updater with real peers',
   'integration/cli/publish/ask': 'signing requests',
@@ -51,7 +54,8 @@ export const alwaysInCi: Readonly<Record<string, string>> = {
   'integration/host/deploy/data-copies': "copies of the app's data",
   'integration/library/bare/guide': 'the library on Bare',
   'integration/library/updater/electron': 'the updater in the layout of an Electron app',
-  'integration/library/updater/updater': 'the updater with real processes'
+  'integration/library/updater/updater': 'the updater with real processes',
+  'integration/net/feed/peers': 'the choice of peers for a download'
 }
 
 const timesFile = join(repoRoot, 'test/support/run/times.json')
@@ -82,7 +86,9 @@ type Runs = ReadonlyMap<string, { readonly cpuSeconds: number }>
 
 /** Replaces the recorded times of the files that have run. */
 export function recordTimes(runs: Runs): void {
-  const measured = [...runs].map(([file, run]) => [file, Number(run.cpuSeconds.toFixed(1))] as const)
+  const measured = [...runs].map(
+    ([file, run]) => [file, Number(run.cpuSeconds.toFixed(1))] as const
+  )
   const entries = [...new Map([...Object.entries(recorded), ...measured])]
     .filter(([, seconds]) => seconds === null || seconds >= heavySeconds)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))

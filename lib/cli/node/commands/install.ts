@@ -20,9 +20,13 @@ import { formatConfigError, validateConfig } from '../../../host/config/read-con
 import { installedServices, unitFolder } from '../../../daemon/systemd/installed-services.ts'
 import { numericAddress } from '../../../daemon/systemd/socket-address.ts'
 import { databasesBefore } from '../../../daemon/systemd/stop-order.ts'
-import { ownProgram, readUnit, writeUnit } from '../../../daemon/systemd/write-units.ts'
+import {
+  ownProgram,
+  readUnit,
+  systemctl,
+  writeUnit
+} from '../../../daemon/systemd/service-manager.ts'
 import { realDisk } from '../../../host/system/disk.ts'
-import { systemctl } from '../../../daemon/systemd/service-manager.ts'
 
 interface Target {
   readonly name: string

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { shellQuote } from '../../../core/base/shell.ts'
+import { shellQuote } from '../../../core/base/format-text.ts'
 import { EXIT } from '../../../core/base/error-codes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
@@ -252,7 +252,7 @@ async function announceShutdown(context: CommandContext): Promise<CommandResult>
   // An env file that is missing is not waited for.
   const loaded = working ?? (await readConfig(configInputs(context)))
   const { config } = await withInviteAddresses(context, loaded)
-  const { giveShutdownNotice } = await import('../../../daemon/run/shutdown-notice.ts')
+  const { giveShutdownNotice } = await import('../../../daemon/run/shutdown.ts')
   await giveShutdownNotice(resolveHome(context), config, noop)
   return {}
 }

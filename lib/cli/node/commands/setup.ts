@@ -1,9 +1,8 @@
 /** `ota-node setup`: makes this machine a node, as a systemd service. */
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { shellQuote } from '../../../core/base/shell.ts'
+import { formatTable, shellQuote } from '../../../core/base/format-text.ts'
 import { OtaError } from '../../../core/base/errors.ts'
-import { formatTable } from '../../../core/base/format-text.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { validateConfig } from '../../../host/config/read-config.ts'
 import { persistMountOrNull } from '../../../host/system/persist-disk.ts'
@@ -16,14 +15,17 @@ import {
 } from '../../../daemon/systemd/installed-services.ts'
 import { databasesBefore } from '../../../daemon/systemd/stop-order.ts'
 import { queryStatus } from '../../../daemon/systemd/readiness.ts'
-import { isActive, requireServiceManager } from '../../../daemon/systemd/service-manager.ts'
+import {
+  isActive,
+  ownProgram,
+  requireServiceManager
+} from '../../../daemon/systemd/service-manager.ts'
 import { serviceUnit, type UnitFile } from '../../../daemon/systemd/unit-files.ts'
-import { ownProgram } from '../../../daemon/systemd/write-units.ts'
 import { runningPid } from '../../../host/launcher/pid-files.ts'
 import { realClock } from '../../../host/system/clock.ts'
 import { realDisk } from '../../../host/system/disk.ts'
 import { realRandom } from '../../../host/system/random.ts'
-import { parseLabels, updateLabels } from '../../../daemon/node/operator/labels.ts'
+import { parseLabels, updateLabels } from '../../../daemon/node/operator/operator-settings.ts'
 import { readHomeNetwork } from '../../../net/offline/read-trust-state.ts'
 import { parseJoin } from '../../../core/trust/join-string.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'

@@ -13,15 +13,16 @@ import { resolveHome } from '../paths.ts'
 import { readHomeAuthority } from '../../../net/offline/read-trust-state.ts'
 import {
   findIncludedArtifacts,
+  isVersionFolder,
+  verifyVersionFolder,
   type IncludedArtifact
-} from '../../../net/offline/verify/included-artifacts.ts'
+} from '../../../net/offline/verify/version-folder.ts'
 import {
   verifyRecords,
   type VerificationReport,
   type VerificationRow
 } from '../../../net/offline/verify/verify-records.ts'
 import { readRecords } from '../../../net/offline/verify/read-records.ts'
-import { isVersionFolder, verifyVersionFolder } from '../../../net/offline/verify/version-folder.ts'
 import { realDisk } from '../../../host/system/disk.ts'
 
 /**

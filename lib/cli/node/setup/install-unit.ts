@@ -3,9 +3,13 @@ import { join } from 'node:path'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { unitFolder } from '../../../daemon/systemd/installed-services.ts'
-import { isActive, systemctl } from '../../../daemon/systemd/service-manager.ts'
+import {
+  isActive,
+  readUnit,
+  systemctl,
+  writeUnit
+} from '../../../daemon/systemd/service-manager.ts'
 import { isOutdatedUnit, type UnitFile } from '../../../daemon/systemd/unit-files.ts'
-import { readUnit, writeUnit } from '../../../daemon/systemd/write-units.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import type { StartedUnit } from './wait-for-app.ts'
 

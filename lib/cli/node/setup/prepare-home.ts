@@ -1,37 +1,90 @@
 /** The part of `setup` that changes the home: configuration, environment file and enrolment. */
 import { statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { shellQuote } from '../../../core/base/shell.ts'
 import { equal, fromText, type Bytes } from '../../../core/base/bytes.ts'
-import { OtaError } from '../../../core/base/errors.ts'
+import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { shellQuote } from '../../../core/base/format-text.ts'
 import { userFileBytesMax } from '../../../core/base/limits.ts'
+import { noop } from '../../../core/base/noop.ts'
 import type { Disk } from '../../../core/base/ports.ts'
-import { editToml } from '../../../host/config/edit-toml.ts'
-import { parseEnvFile, type LineError } from '../../../host/config/env-file.ts'
-import { isTable, readConfigFiles, type ConfigLayer } from '../../../host/config/layers.ts'
-import { formatConfigError, readConfig } from '../../../host/config/read-config.ts'
-import { readMembership } from '../../../daemon/identity/key-backup.ts'
-import { openHomeIdentity, repairIdentity } from '../../../daemon/identity/open-identity.ts'
-import { addressesOf } from '../../../core/records/authority/invite-addresses.ts'
-import { privateAuthorities } from '../../shared/private-authorities.ts'
-import { proxySettings } from './proxy-settings.ts'
+import {
+  ignoredProxyNote,
+  portOf,
+  proxyFor,
+  readProxyVariable,
+  type Environment
+} from '../../../core/base/proxy-settings.ts'
+import { parseUrl } from '../../../core/base/url-login.ts'
+import { addressesOf, isTcpAddress } from '../../../core/records/authority/invite-addresses.ts'
+import { checkInvite } from '../../../core/trust/invites.ts'
+import { formatJoin } from '../../../core/trust/join-string.ts'
 import { authorityPath } from '../../../daemon/context/dial-environment.ts'
 import {
   readInviteAddresses,
   saveInviteAddresses
 } from '../../../daemon/identity/invite-settings.ts'
+import { readMembership } from '../../../daemon/identity/key-backup.ts'
+import { openHomeIdentity, repairIdentity } from '../../../daemon/identity/open-identity.ts'
 import { ensureUser } from '../../../daemon/systemd/service-manager.ts'
+import { editToml } from '../../../host/config/edit-toml.ts'
+import { parseEnvFile, type LineError } from '../../../host/config/env-file.ts'
+import { isTable, readConfigFiles, type ConfigLayer } from '../../../host/config/layers.ts'
+import { formatConfigError, readConfig } from '../../../host/config/read-config.ts'
 import { createHome } from '../../../host/sandbox/privileges/home-access.ts'
 import { realRandom } from '../../../host/system/random.ts'
 import { readSlotKeys, writeSlotKeys } from '../../../net/replica/slot-keys.ts'
-import { noop } from '../../../core/base/noop.ts'
-import { checkInvite } from '../../../core/trust/invites.ts'
-import { formatJoin } from '../../../core/trust/join-string.ts'
+import { privateAuthorities } from '../../shared/private-authorities.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { describeEmptyFile } from '../emptied-env-file.ts'
 import { flagsToLayer } from '../flag-settings.ts'
 import { checkHomeAccepts, type JoinRequest } from '../join-request.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
+
+type Warn = (text: string) => void
+
+/**
+ * The settings for these peers and mirrors, since systemd passes on no variables. Empty unless an
+ * address needs a proxy. Throws `CONFIG_INVALID` for a bad variable that a TCP peer needs.
+ */
+export function proxySettings(
+  addresses: readonly string[],
+  env: Environment,
+  warn: Warn = noop
+): { readonly proxy?: string; readonly noProxy?: string | undefined } {
+  const routes = addresses.flatMap((address) => routeOf(address, env, warn) ?? [])
+  const proxy = routes.find((route) => route.proxy !== null)?.proxy ?? null
+  if (proxy === null) return {}
+  const other = routes.find((route) => route.proxy !== null && route.proxy.href !== proxy.href)
+  if (other !== undefined)
+    warn(`a service has one proxy, so ${other.url.host} is also reached through ${proxy.host}`)
+  // The saved proxy applies to every scheme, also to one for which the shell has none.
+  const NO_PROXY = readProxyVariable(env, 'NO_PROXY')
+  const direct = routes
+    .filter(({ url, proxy: own }) => !own && proxyFor(url, { ALL_PROXY: proxy.href, NO_PROXY }))
+    .map(({ url }) => `${url.hostname}:${portOf(url)}`)
+  const noProxy = [NO_PROXY, ...new Set(direct)].filter((entry) => entry !== '').join(',')
+  return { proxy: proxy.href, noProxy: noProxy || undefined }
+}
+
+/** Null for a UDP peer or a folder. */
+function routeOf(
+  address: string,
+  env: Environment,
+  warn: Warn
+): { readonly url: URL; readonly proxy: URL | null } | null {
+  const isPeer = isTcpAddress(address)
+  const url = parseUrl(isPeer ? address.replace(/^tcp/, 'https') : address)
+  if (url === null || !/^(?:tcp|https?):\/\//i.test(address)) return null
+  const note = ignoredProxyNote(url, env)
+  if (note !== '') warn(`${url.host} is reached directly${note}`)
+  try {
+    return { url, proxy: proxyFor(url, env) }
+  } catch (error) {
+    if (isPeer || !isOtaError(error)) throw error
+    warn(`${error.message}, so it is not saved for the mirror ${url.host}`)
+    return { url, proxy: null }
+  }
+}
 
 const envFileName = 'app.env'
 const envBackupName = 'app.env.previous'

@@ -1,24 +1,48 @@
 /** The part of `setup --seed` that differs from a node's: the restricted unit and its first start. */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { escapeText } from '../../../core/base/format-text.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isOtaError, orNull, OtaError } from '../../../core/base/errors.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
 import type { Disk } from '../../../core/base/ports.ts'
+import { MINUTE } from '../../../core/base/units.ts'
+import { readSeederLog } from '../../../core/records/released-sentences.ts'
 import { unitFolder } from '../../../daemon/systemd/installed-services.ts'
 import { planRestriction, privateProgramPath } from '../../../daemon/systemd/restricted-service.ts'
-import { ensureUser, systemctl } from '../../../daemon/systemd/service-manager.ts'
+import {
+  ensureUser,
+  isActive,
+  journalTail,
+  readUnit,
+  systemctl,
+  writeUnit
+} from '../../../daemon/systemd/service-manager.ts'
 import {
   seederUnit,
   serviceFile,
   type SeederOptions,
   type UnitFile
 } from '../../../daemon/systemd/unit-files.ts'
-import { readUnit, writeUnit } from '../../../daemon/systemd/write-units.ts'
 import { bestEffort } from '../../../host/system/system-errors.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { userName } from './choose-service.ts'
 import { installUnit, restartUnit } from './install-unit.ts'
-import { waitForSeeder } from './wait-for-seeder.ts'
+import { failedStart, type StartedUnit } from './wait-for-app.ts'
+
+const pollMs = 500
+
+/** Returns the line in which a seeder names its addresses. */
+async function waitForSeeder(context: CommandContext, started: StartedUnit): Promise<string> {
+  const untilMs = performance.now() + (context.timeoutMs ?? MINUTE)
+  do {
+    await sleep(pollMs, undefined, { signal: context.signal })
+    const log = readSeederLog(await journalTail(started.unit, started.sinceMs, 1_000))
+    // A seeder that has run before goes on without a port that is taken.
+    if (log.lacksPort) break
+    if (log.addressLine !== undefined) return log.addressLine
+  } while (performance.now() < untilMs && (await isActive(started.unit)))
+  throw await failedStart(context, started)
+}
 
 /** The folders that a seeder's home may have. */
 const ownFolder = /^(?:daemon|damaged|log|pending|run|tmp|trusted|lost\+found|.*\.toml\.d)$/

@@ -1,11 +1,19 @@
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
-import { hasOnlyOneRelease } from '../../../core/cutover/only-release.ts'
+import { hasOnlyOneRelease } from '../../../core/cutover/rollback-target.ts'
 import { hasRecovered, recoveredText } from '../../../core/problems/observation.ts'
-import type { NodeStatus } from '../../../daemon/status/node-status.ts'
+import {
+  awaitsPlannedSwitch,
+  isStartingLate,
+  type NodeStatus
+} from '../../../daemon/status/node-status.ts'
 import type { ReleaseView, RolloutStatus } from '../../../daemon/node/views/views.ts'
-import { isStartingLate } from '../../../daemon/status/app-state.ts'
-import { awaitsPlannedSwitch } from '../../../daemon/status/planned-switch.ts'
+<<<<<<< HEAD
+import { isStartingLate } from '../../../daemon/status/node-status.ts'
+import { awaitsPlannedSwitch } from '../../../daemon/status/node-status.ts'
 import { headlineOf } from '../../../publisher/fleet/headline.ts'
+=======
+import { stateName } from '../../shared/success-text.ts'
+>>>>>>> 6d4cf5a94 (Merge small files by topic)
 import { noPreviousText } from './alarms.ts'
 import { holdText, statusRows } from './status.ts'
 

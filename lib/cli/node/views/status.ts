@@ -1,4 +1,4 @@
-import { shellQuote } from '../../../core/base/shell.ts'
+import { escapeText, formatTable, pluralize, shellQuote } from '../../../core/base/format-text.ts'
 import { describeChecks } from '../../../core/records/process-checks.ts'
 import { checksOf } from '../../../core/rollout/analysis/coverage.ts'
 import { busyText, describePlannedSwitch, isBusy } from '../../../core/cutover/guard/wait-text.ts'
@@ -10,17 +10,21 @@ import type {
   RollbackView,
   EraView
 } from '../../../daemon/node/views/views.ts'
-import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration, formatAge, formatShare } from '../../../core/base/quantities.ts'
-import type { NodeStatus } from '../../../daemon/status/node-status.ts'
+import { awaitsPlannedSwitch, type NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { SlotView } from '../../../daemon/status/invite-slot.ts'
-import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
+import { expiryWarning } from '../../../core/trust/queries/trust-dates.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/status/self-update-view.ts'
 import { probeFault, unreachableText } from '../../../core/records/node-faults.ts'
-import { awaitsPlannedSwitch } from '../../../daemon/status/planned-switch.ts'
+<<<<<<< HEAD
+import { awaitsPlannedSwitch } from '../../../daemon/status/node-status.ts'
 import { leadingRows } from '../../shared/problem-rows.ts'
+=======
+import { leadingRows } from '../../shared/outlook-rows.ts'
+import { stateName, successText } from '../../shared/success-text.ts'
+>>>>>>> 6d4cf5a94 (Merge small files by topic)
 import { failureRows, formatQueuedRelease } from './why.ts'
 import { formatDownloadProgress } from './download-progress.ts'
 import { describeAlarm } from './alarms.ts'

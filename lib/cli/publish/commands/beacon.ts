@@ -1,6 +1,6 @@
 import { OtaError } from '../../../core/base/errors.ts'
 import { MINUTE } from '../../../core/base/units.ts'
-import { maxClockSkewMs as aheadMsMax } from '../../../core/evidence/offer-results.ts'
+import { maxClockSkewMs as aheadMsMax } from '../../../core/evidence/gossip-interface.ts'
 import { wipeKey } from '../../../publisher/keys/key-store.ts'
 import type { Evidence } from '../../../core/records/evidence/types.ts'
 import { evidenceId } from '../../../core/trust/ids.ts'

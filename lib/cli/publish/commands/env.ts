@@ -1,30 +1,43 @@
 /** `env set`, `env import`, `env unset`, `env undo` and `env ls`. */
+import { fromText } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
-import { escapeText, formatTable } from '../../../core/base/format-text.ts'
-import { channelKeysOf } from '../../../core/records/authority/channel-keys.ts'
+import { escapeText, formatTable, listFirst } from '../../../core/base/format-text.ts'
+import { channelKeysOf } from '../../../core/records/authority/key-record.ts'
+import { hash } from '../../../core/trust/hash.ts'
 import type { BoxPair } from '../../../core/trust/private/box.ts'
 import { countSigners, hasKey } from '../../../core/trust/state/quorum.ts'
-import { channelChanges, isConfirmation } from '../../../core/trust/state/variable-changes.ts'
+import {
+  changesByChannel,
+  channelChanges,
+  isConfirmation
+} from '../../../core/trust/state/variable-changes.ts'
 import { currentNames, judgedChanges, type FleetView } from '../../../core/variables/current.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
+import { currentTrust } from '../../../publisher/drafts/control.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
-import { readerPairOf, selectReaderKey } from '../../../publisher/keys/reader-key.ts'
+import { isUnsynced } from '../../../publisher/home/restored-home.ts'
+import { readerPairOf, selectReaderKey } from '../../../publisher/keys/key-store.ts'
 import { readKnownNodes } from '../../../publisher/members/known-nodes.ts'
 import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
-import { writeKeyRecord } from '../../../publisher/private/key-record.ts'
-import { isPrivateNetwork, requireUsableRecord } from '../../../publisher/private/usable-record.ts'
-import { checkChannel } from '../../../publisher/operations/channel-defaults.ts'
-import { isUnsynced } from '../../../publisher/home/restored-home.ts'
 import { whyUnsynced } from '../../../publisher/network/sync-home.ts'
 import {
   describeMissed,
   hasOtherSigners,
   type SyncResult
 } from '../../../publisher/network/sync-need.ts'
-import { type PublisherHome } from '../../../publisher/trust-store.ts'
+import { checkChannel } from '../../../publisher/operations/channel-defaults.ts'
+import {
+  isPrivateNetwork,
+  requireUsableRecord,
+  writeKeyRecord
+} from '../../../publisher/private/key-record.ts'
+import { warnOfExposure } from '../../../publisher/private/record-warnings.ts'
+import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { draftChange, type Assignment } from '../../../publisher/variables/draft-change.ts'
 import { changeToUndo, previousValues } from '../../../publisher/variables/undo.ts'
+import type { Output } from '../../shared/output.ts'
 import { withKeyboard, type CommandContext, type CommandResult } from '../../shared/program.ts'
+import { continueDraft } from '../cosigning/ask-stored.ts'
 import { openHome } from '../home.ts'
 import { readUserFile } from '../io.ts'
 import { online } from '../network-options.ts'
@@ -38,14 +51,30 @@ import {
   type ChannelServers,
   type FollowedChange
 } from '../variables/follow-change.ts'
-import { warnOfOtherChannels } from '../variables/other-channels.ts'
 import { checkName, parseAssignments, readValue } from '../variables/read-assignments.ts'
 import { describeChange, readerLines } from '../variables/review.ts'
-import { currentTrust } from '../../../publisher/drafts/control.ts'
-import { warnOfExposure } from '../../../publisher/private/record-warnings.ts'
-import { continueDraft } from '../cosigning/continue-draft.ts'
-import { fromText } from '../../../core/base/bytes.ts'
-import { hash } from '../../../core/trust/hash.ts'
+
+const shownMax = 8
+
+/** Returns those channels. */
+function warnOfOtherChannels(
+  out: Output,
+  fleet: FleetView,
+  channel: string,
+  changed: readonly string[]
+): readonly string[] {
+  return [...changesByChannel(fleet.trustState).keys()].toSorted().filter((other) => {
+    const names = currentNames(judgedChanges(fleet, other))
+    const shared = other === channel ? [] : changed.filter((name) => names.has(name))
+    if (shared.length === 0) return false
+    const command =
+      shared.length === 1 ? `ota-publish env set ${shared.join('')}` : 'ota-publish env import FILE'
+    out.warnOnStderr(
+      `channel ${other} keeps its own ${listFirst(shared, shownMax)}; to change it there too, run: ${command} --channel ${other}`
+    )
+    return true
+  })
+}
 
 export async function setVariable(context: CommandContext): Promise<CommandResult> {
   const home = await openHome(context)

@@ -1,6 +1,6 @@
 import { feedKey } from '../../../core/artifact/core-hasher.ts'
-import { shellQuote } from '../../../core/base/shell.ts'
-import { OtaError } from '../../../core/base/errors.ts'
+import { shellQuote } from '../../../core/base/format-text.ts'
+import { DelegatingError, OtaError } from '../../../core/base/errors.ts'
 import { DAY } from '../../../core/base/units.ts'
 import type { Card } from '../../../core/records/signer-exchange.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
@@ -15,6 +15,7 @@ import {
 import { readCard } from '../../../publisher/keys/card.ts'
 import {
   createKey,
+  externalReaderKey,
   listKeys,
   unlockKey,
   wipeKey,
@@ -35,8 +36,6 @@ import {
 } from '../../../publisher/network/settings.ts'
 import { readAddressFlags } from '../network-options.ts'
 import { issueInvites } from './invite.ts'
-import { externalReaderKey } from '../../../publisher/keys/reader-key.ts'
-import { DelegatingError } from '../../../core/base/delegating-error.ts'
 import { openRoleKey } from '../signing-helpers.ts'
 import { keyMemory, newPassphrase } from '../open-key.ts'
 import { networkKindLines } from '../output/network-kind.ts'

@@ -13,7 +13,7 @@ import {
 } from '../../../publisher/trust-store.ts'
 import { createPublisherContext } from '../io.ts'
 import { readNetworkOptions, savePeerFlags } from '../network-options.ts'
-import { warnOfExpiry } from '../../../publisher/home/trust-expiry.ts'
+import { warnOfExpiry } from '../../../publisher/home/trust-renewal.ts'
 import { markUnsynced } from '../../../publisher/home/restored-home.ts'
 import { withPeer } from '../../../publisher/network/peer-session.ts'
 import { syncStatements } from '../../../publisher/network/sync.ts'

@@ -6,10 +6,11 @@ import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
 import {
   createKey,
   exportKey,
+  externalReaderKey,
   importKey,
   listKeys,
-  wipeKey,
   requireKeys,
+  wipeKey,
   type NewKey
 } from '../../../publisher/keys/key-store.ts'
 import { toLine } from '../../../core/trust/z32-file.ts'
@@ -18,7 +19,6 @@ import { formatTable } from '../../../core/base/format-text.ts'
 import { createPublisherContext, writeLine, wroteMessage, readUserFile } from '../io.ts'
 import { externalSignerFor, readPublicKey, keyMemory, newPassphrase } from '../open-key.ts'
 import { createCard } from '../../../publisher/keys/card.ts'
-import { externalReaderKey } from '../../../publisher/keys/reader-key.ts'
 import { wipe } from '../../../core/trust/secretbox.ts'
 import { openRoleKey } from '../signing-helpers.ts'
 

@@ -1,4 +1,4 @@
-import { shellQuote } from '../../../core/base/shell.ts'
+import { escapeText, shellQuote } from '../../../core/base/format-text.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import {
   decodeUserText,
@@ -22,7 +22,6 @@ import {
   type ReleaseSettings
 } from '../../../publisher/operations/propose.ts'
 import { openSyncedHome } from '../home.ts'
-import { escapeText } from '../../../core/base/format-text.ts'
 import {
   findingKinds,
   type FindingKind

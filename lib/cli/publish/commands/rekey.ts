@@ -5,12 +5,14 @@ import { escapeText, pluralize } from '../../../core/base/format-text.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
-import type { SigningKey } from '../../../publisher/keys/key-store.ts'
-import { readerPairOf } from '../../../publisher/keys/reader-key.ts'
+import { readerPairOf, type SigningKey } from '../../../publisher/keys/key-store.ts'
 import { syncUntil } from '../../../publisher/network/peer-session.ts'
-import { writeKeyRecord, type KeyChange } from '../../../publisher/private/key-record.ts'
+import {
+  isPrivateNetwork,
+  writeKeyRecord,
+  type KeyChange
+} from '../../../publisher/private/key-record.ts'
 import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
-import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { requireAuthority, type PublisherHome } from '../../../publisher/trust-store.ts'
 import { decodeInviteFile, type InviteFile } from '../../../core/records/signer-exchange.ts'
 import { findInviteError } from '../../../core/trust/invites.ts'

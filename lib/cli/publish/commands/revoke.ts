@@ -1,38 +1,61 @@
+import { equal } from '../../../core/base/bytes.ts'
+import { attempt, isOtaError } from '../../../core/base/errors.ts'
+import { escapeText, listFirst } from '../../../core/base/format-text.ts'
+import { encodeStatement, type Entry } from '../../../core/records/authority/statement.ts'
+import { listedInvites } from '../../../core/trust/private/current-group.ts'
+import { revokedSlotsOf } from '../../../core/trust/revocations.ts'
+import { countSigners, hasQuorum } from '../../../core/trust/state/quorum.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
+import { listIssuedInvites } from '../../../publisher/drafts/invite.ts'
+import { draftMergedRevokes } from '../../../publisher/drafts/merge-revokes.ts'
+import type { Draft } from '../../../publisher/drafts/request.ts'
 import {
   draftRevoke,
   singleRevokesMax,
   type RevokeTarget
 } from '../../../publisher/drafts/revoke.ts'
-import type { Draft } from '../../../publisher/drafts/request.ts'
 import { signDraft } from '../../../publisher/drafts/sign.ts'
-import { escapeText, listFirst } from '../../../core/base/format-text.ts'
+import { loadStoredEvidence, storedInService } from '../../../publisher/home/stored-evidence.ts'
+import type { SigningKey } from '../../../publisher/keys/key-store.ts'
 import { nodeLabel } from '../../../publisher/members/find-node.ts'
-import { requireAuthority, type PublisherHome } from '../../../publisher/trust-store.ts'
-import { isOtaError, attempt } from '../../../core/base/errors.ts'
-import { writeKeyRecord, type KeyChange } from '../../../publisher/private/key-record.ts'
-import { warnOfExposure, warnOfRecordSize } from '../../../publisher/private/record-warnings.ts'
-import { listedInvites } from '../../../core/trust/private/current-group.ts'
-import { equal } from '../../../core/base/bytes.ts'
-import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
-import { storedInService } from '../../../publisher/home/stored-evidence.ts'
-import type { PublisherContext } from '../../../publisher/context.ts'
-import { listIssuedInvites } from '../../../publisher/drafts/invite.ts'
-import type { TrustState } from '../../../core/trust/state/trust-state.ts'
-import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { selectRoleKey, confirmSigning, readSeedCount } from '../signing-helpers.ts'
-import { withEnrolKey, type EnrolKey } from '../enrol-key.ts'
-import { commitDraft } from '../commit-draft.ts'
-import type { Entry } from '../../../core/records/authority/statement.ts'
-import { findDeparted, resolveRevokeTargets, resolveWholeInvite } from '../revoke-targets.ts'
-import { openHome, syncOpenHome, type SyncedHome } from '../home.ts'
-import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
-import { confirmVerdicts } from '../variables/confirm-verdicts.ts'
-import { warnOfExposedVariables } from '../variables/review.ts'
-import { draftMergedRevokes } from '../../../publisher/drafts/merge-revokes.ts'
-import { revokedSlotsOf } from '../../../core/trust/revocations.ts'
 import { readKnownNodes } from '../../../publisher/members/known-nodes.ts'
 import { revokeWarnings } from '../../../publisher/members/majority-warnings.ts'
+import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
+import {
+  isPrivateNetwork,
+  writeKeyRecord,
+  type KeyChange
+} from '../../../publisher/private/key-record.ts'
+import { warnOfExposure, warnOfRecordSize } from '../../../publisher/private/record-warnings.ts'
+import { requireAuthority, type PublisherHome } from '../../../publisher/trust-store.ts'
+import { draftConfirmations } from '../../../publisher/variables/draft-confirmation.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { commitDraft } from '../commit-draft.ts'
+import { withEnrolKey, type EnrolKey } from '../enrol-key.ts'
+import { openHome, syncOpenHome, type SyncedHome } from '../home.ts'
+import { findDeparted, resolveRevokeTargets, resolveWholeInvite } from '../revoke-targets.ts'
+import { confirmSigning, readSeedCount, selectRoleKey } from '../signing-helpers.ts'
+import { warnOfExposedVariables } from '../variables/review.ts'
+
+/**
+ * Stores a confirmation for each channel that needs one; the revocation then carries them to the
+ * peers. A key without the release quorum stores none, and the remaining servers repeat the verdicts.
+ */
+async function confirmVerdicts(
+  { publisher, authority }: PublisherHome,
+  key: SigningKey
+): Promise<void> {
+  const { trustState } = authority
+  const trust = currentTrust(trustState).body
+  if (!hasQuorum(countSigners(trust, 'release', { signers: [key.key] }))) return
+  const { trials } = await loadStoredEvidence(publisher, authority)
+  for (const draft of draftConfirmations({ trustState, trials, nowMs: publisher.clock.wallMs() })) {
+    const entries = [await signDraft(publisher, draft, { key, trust })]
+    await authority.intake(encodeStatement({ ...draft.statement, entries }), 'commit')
+  }
+}
 
 /** `revoke`: revokes nodes, invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {

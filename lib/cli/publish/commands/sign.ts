@@ -5,7 +5,12 @@ import type { Entry } from '../../../core/records/authority/statement.ts'
 import { encodeAnswer } from '../../../core/records/signer-exchange.ts'
 import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
 import { wipeKey, type SigningKey } from '../../../publisher/keys/key-store.ts'
-import { draftName, readAnswers, type Answers } from '../../../publisher/drafts/request.ts'
+import {
+  answersBeside,
+  draftName,
+  readAnswers,
+  type Answers
+} from '../../../publisher/drafts/request.ts'
 import {
   isEligibleSigner,
   isNamedDrawSigner,
@@ -18,9 +23,8 @@ import {
   requireQuorum,
   tally
 } from '../../../publisher/drafts/tally.ts'
-import { shellJoin, shellQuote } from '../../../core/base/shell.ts'
+import { escapeText, pluralize, shellJoin, shellQuote } from '../../../core/base/format-text.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { escapeText, pluralize } from '../../../core/base/format-text.ts'
 import {
   checkBeforeSigning,
   confirmSigning,
@@ -39,10 +43,9 @@ import { Passphrases, openKey } from '../open-key.ts'
 import { draftData, tallyData } from '../output/tally.ts'
 import { loadTrusts, type LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { storedReleases } from '../../../core/trust/state/derive-state.ts'
-import { once } from '../../../core/base/once.ts'
+import { once } from '../../../core/base/memoize.ts'
 import type { SyncedView } from '../synced-view.ts'
 import { noop } from '../../../core/base/noop.ts'
-import { answersBeside } from '../../../publisher/drafts/answer-files.ts'
 
 /** A review compares a release with the one in service, which only the nodes' reports tell. */
 const forReview = { needsFleet: true }

@@ -1,13 +1,12 @@
-import { shellJoin, shellQuote } from '../../../core/base/shell.ts'
+import { escapeText, shellJoin, shellQuote } from '../../../core/base/format-text.ts'
 import { equal, toHex } from '../../../core/base/bytes.ts'
-import { OtaError, isOtaError, attempt } from '../../../core/base/errors.ts'
+import { attempt, commandsForOthers, isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { draftControl } from '../../../publisher/drafts/control.ts'
 import { draftName, readAnswers } from '../../../publisher/drafts/request.ts'
 import { someOf, weakestQuorum, tally } from '../../../publisher/drafts/tally.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { escapeText } from '../../../core/base/format-text.ts'
 import { resolveInHome } from '../../../publisher/home/release-argument.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { wroteMessage, writeRequest } from '../io.ts'
@@ -29,7 +28,6 @@ import {
   freshnessLine,
   type HaltedRollout
 } from '../output/rollout.ts'
-import { commandsForOthers } from '../../../core/base/delegating-error.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
 import { trustFacts } from '../../../core/problems/facts.ts'

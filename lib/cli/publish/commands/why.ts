@@ -19,7 +19,7 @@ import { failureData, failureLines } from '../output/failures.ts'
 import { nodeTable, requirePeers, serviceNames } from '../output/nodes.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
-import { findServices } from '../../../publisher/members/find-services.ts'
+import { findServices } from '../../../publisher/members/find-node.ts'
 
 const answerMs = 10 * SECOND
 const none = 'no failures recorded'

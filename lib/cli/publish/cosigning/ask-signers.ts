@@ -17,8 +17,12 @@ import {
 } from '../../../publisher/cosigning/open-request.ts'
 import { RequestServer } from '../../../publisher/cosigning/request-server.ts'
 import { servedParts } from '../../../publisher/cosigning/review-parts.ts'
-import { answersBeside } from '../../../publisher/drafts/answer-files.ts'
-import { draftName, withEntries, type Draft } from '../../../publisher/drafts/request.ts'
+import {
+  answersBeside,
+  draftName,
+  withEntries,
+  type Draft
+} from '../../../publisher/drafts/request.ts'
 import { tryHomeLock } from '../../../publisher/home/home-locks.ts'
 import type { Delegate } from '../../../core/trust/delegation.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'

@@ -2,10 +2,9 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { shellQuote } from '../../../core/base/shell.ts'
+import { escapeText, formatTable, shellQuote } from '../../../core/base/format-text.ts'
 import { fromText } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
-import { escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
@@ -17,9 +16,9 @@ import {
   isActive,
   journalTail,
   requireServiceManager,
-  systemctl
+  systemctl,
+  writeUnit
 } from '../../../daemon/systemd/service-manager.ts'
-import { writeUnit } from '../../../daemon/systemd/write-units.ts'
 import { Webhook, type WebhookOptions } from '../../../publisher/dashboard/webhook.ts'
 import { privateAuthorities } from '../../shared/private-authorities.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'

@@ -1,6 +1,6 @@
 /** The rows of `status` for the workers and scheduled jobs that run on a channel's nodes. */
 import { escapeText, listFirst, pluralize } from '../../../core/base/format-text.ts'
-import type { RunningProcess } from '../../../core/records/running-processes.ts'
+import type { RunningProcess } from '../../../core/records/process-status.ts'
 import type { NodeRow } from '../../../publisher/fleet/types.ts'
 import { describeInstances } from '../../shared/process-text.ts'
 

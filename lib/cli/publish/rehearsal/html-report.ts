@@ -1,5 +1,8 @@
-import type { SimulationEnding, SimulationResult } from '../../../publisher/sim/result.ts'
-import type { SimulationSummary } from '../../../publisher/sim/summary.ts'
+import type {
+  SimulationEnding,
+  SimulationResult,
+  SimulationSummary
+} from '../../../publisher/sim/result.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import { DAY, HOUR, MINUTE } from '../../../core/base/units.ts'

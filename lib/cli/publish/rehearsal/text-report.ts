@@ -2,8 +2,11 @@
 import { PPM } from '../../../core/base/units.ts'
 import type { Effect } from '../../../publisher/sim/failure-model.ts'
 import { goodWorkloads } from '../../../publisher/sim/workloads.ts'
-import type { PhaseSnapshot, SimulationResult } from '../../../publisher/sim/result.ts'
-import type { SimulationSummary } from '../../../publisher/sim/summary.ts'
+import type {
+  PhaseSnapshot,
+  SimulationResult,
+  SimulationSummary
+} from '../../../publisher/sim/result.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import { describeWait, describeWaits, type Wait } from '../../../core/rollout/state/wait.ts'

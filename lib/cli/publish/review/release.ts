@@ -20,13 +20,13 @@ import { olderBuildersWarning } from '../../../publisher/pack/older-nodes.ts'
 import { describeHandover } from '../../../core/records/ota-json/own-files.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import { isPrivate, privacyTag } from '../../../core/records/authority/privacy.ts'
-import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
-import { dataFormatTag } from '../../../core/records/authority/data-format.ts'
 import {
+  inServiceTag,
+  reportersTag,
   requirementsOf,
   requirementsTag
-} from '../../../core/records/authority/requirements-extension.ts'
-import { reportersTag } from '../../../core/records/authority/reporters-extension.ts'
+} from '../../../core/records/authority/release-extensions.ts'
+import { dataFormatTag } from '../../../core/records/authority/data-format.ts'
 import type { Difference, FileChanges, FileLine } from '../../../core/artifact/diff.ts'
 import { withoutDefaults } from '../../../publisher/review/default-changes.ts'
 import type { ImageReview } from '../../../publisher/review/image-review.ts'

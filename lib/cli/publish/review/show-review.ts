@@ -12,11 +12,13 @@ import { isAtLeast } from '../../../core/base/parse.ts'
 import type { OlderNodesCheck } from '../../../publisher/fleet/node-versions.ts'
 import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import {
-  reviewRelease,
   listHooks,
+  reviewRelease,
+  type ArtifactReview,
+  type FollowerReview,
+  type GroupReview,
   type OwnBuild,
-  type ReleaseReview,
-  type ArtifactReview
+  type ReleaseReview
 } from '../../../publisher/review/review.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
@@ -31,7 +33,7 @@ import {
   acceptsGuesses,
   acceptsErrorOutput
 } from '../../../core/records/authority/control.ts'
-import { repeatTag } from '../../../core/records/authority/kept-revocations.ts'
+import { repeatTag } from '../../../core/records/authority/trust-extensions.ts'
 import type { Revoke } from '../../../core/records/authority/revoke.ts'
 import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
@@ -40,7 +42,7 @@ import {
   revokedClaimsTag
 } from '../../../core/records/authority/revoked-claims.ts'
 import { forcedChange } from '../../../core/records/authority/variables.ts'
-import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
+import { inServiceTag } from '../../../core/records/authority/release-extensions.ts'
 import type { FileLine } from '../../../core/artifact/diff.ts'
 import type { OutputValue, Output } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
@@ -60,7 +62,6 @@ import {
   oneWayWarnings,
   type KnownFleet
 } from '../../../publisher/review/one-way.ts'
-import type { FollowerReview, GroupReview } from '../../../publisher/review/review.ts'
 
 export interface ReviewResult {
   readonly data: { readonly [key: string]: OutputValue | undefined }

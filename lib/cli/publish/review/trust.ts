@@ -1,7 +1,15 @@
 /** Formats a trust and its changes for review. */
 import { equal, toHex } from '../../../core/base/bytes.ts'
 import { ROLE, type Member, type Role } from '../../../core/records/authority/roles.ts'
-import { keptInvitesTags, rotatedKeysOf } from '../../../core/records/authority/kept-invites.ts'
+import {
+  feedOwnersTag,
+  keptChangesOf,
+  keptChangesTags,
+  keptInvitesTags,
+  keptRevocationsOf,
+  keptRevocationsTags,
+  rotatedKeysOf
+} from '../../../core/records/authority/trust-extensions.ts'
 import { formatAge } from '../../../core/base/quantities.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
@@ -16,13 +24,7 @@ import {
   isPrivate,
   privacyTag
 } from '../../../core/records/authority/privacy.ts'
-import { keptChangesOf, keptChangesTags } from '../../../core/records/authority/kept-changes.ts'
-import {
-  keptRevocationsOf,
-  keptRevocationsTags
-} from '../../../core/records/authority/kept-revocations.ts'
 import { splitList } from '../../../core/trust/merged-revokes.ts'
-import { feedOwnersTag } from '../../../core/records/authority/feed-owners.ts'
 
 /** Returns the name for a role's wire number, or `role 9` if it is unknown. */
 export function roleName(role: number): string {

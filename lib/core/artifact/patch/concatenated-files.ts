@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import { concat, fromText, hashKey, type Bytes } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
-import { lowerBound } from '../../base/sorted-list.ts'
+import { lowerBound } from '../../base/collections.ts'
 import { hash } from '../../trust/hash.ts'
 import { readInto } from '../content-sequence.ts'
 import type { FileEntry } from '../manifest.ts'

@@ -9,11 +9,10 @@ import {
   type CensusMember,
   type CensusSchedule
 } from './census-set.ts'
-import type { Candidate } from '../offer-results.ts'
+import type { Candidate, SetView } from '../gossip-interface.ts'
 import { censusSalt, censusTicket } from '../draws.ts'
 import type { CensusRecord } from './fleet-summary.ts'
 import { OVERHEAD_BYTES, type Evictable } from '../evidence-budget.ts'
-import type { SetView } from '../gossip-interface.ts'
 
 /** Estimated fleet size, now and in the preceding intervals. */
 export interface CensusEstimate {

@@ -1,18 +1,60 @@
-import { alloc, copy, fromHex, toHex, fromText, type Bytes } from '../../base/bytes.ts'
-import { lowerBound } from '../../base/sorted-list.ts'
+import { alloc, copy, fromHex, fromText, toHex, type Bytes } from '../../base/bytes.ts'
+import { lowerBound } from '../../base/collections.ts'
+import { DAY, HOUR, SECOND } from '../../base/units.ts'
 import { decodeMembership } from '../../records/authority/membership.ts'
 import { signerIn } from '../../records/evidence/envelope.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
+import { hash } from '../../trust/hash.ts'
 import { certificateId, type VerifiedMember } from '../../trust/membership.ts'
 import { SlotRegistry } from '../../trust/slot-registry.ts'
-import { hash } from '../../trust/hash.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
 import { setView } from '../set-view-index.ts'
 import type { Tiers } from '../stage-plan.ts'
 import type { MemberNode } from '../weight-delays.ts'
-import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
 import { toPoolMember, type PoolMember } from './pool-member.ts'
-import { HOUR, SECOND } from '../../base/units.ts'
-import { findSilentSlots, forgetAfterMs, newestKept, type SeenMembership } from './departures.ts'
+
+/** Time for the first status or census record of a node to follow its membership. */
+export const arrivalMs = 30 * SECOND
+/** A member that stays silent for this long is forgotten. It is known again once it reports. */
+const forgetAfterMs = 30 * DAY
+/** The newest certificates always count, so a small fleet needs no sign of life. */
+export const newestKept = 16
+
+export interface SeenMembership {
+  /** The node's key, in hex. */
+  readonly node: string
+  readonly slotId: string
+  readonly issuedMs: number
+  readonly receivedMs: number
+  /** When a record last showed that the slot is in use; null if none has. */
+  seenMs: number | null
+}
+
+/**
+ * Returns the slots in which no node shows a sign of life, and updates `seenMs` for the others. A
+ * slot is judged as a whole, so that a clash is passed on with both of its claims.
+ */
+function findSilentSlots(
+  memberships: readonly SeenMembership[],
+  isSeen: (node: string) => boolean,
+  nowMs: number
+): ReadonlySet<string> {
+  const seen = slotsOf(memberships.filter(({ node }) => isSeen(node)))
+  for (const membership of memberships) if (seen.has(membership.slotId)) membership.seenMs = nowMs
+  const recent = slotsOf([
+    ...memberships.toSorted(newestFirst).slice(0, newestKept),
+    ...memberships.filter(({ receivedMs }) => Math.abs(nowMs - receivedMs) < arrivalMs)
+  ])
+  return slotsOf(memberships.filter(({ slotId }) => !seen.has(slotId) && !recent.has(slotId)))
+}
+
+function slotsOf(memberships: readonly SeenMembership[]): ReadonlySet<string> {
+  return new Set(memberships.map(({ slotId }) => slotId))
+}
+
+function newestFirst(a: SeenMembership, b: SeenMembership): number {
+  return b.issuedMs - a.issuedMs || (a.slotId < b.slotId ? -1 : 1)
+}
 
 /** The gossip set that holds the memberships of the common slots. */
 const membershipRef: SetRef = { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 }

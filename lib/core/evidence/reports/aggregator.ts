@@ -1,5 +1,5 @@
 /** Aggregates a rollout's reports into the counts that the gate tests. */
-import { lowerBound } from '../../base/sorted-list.ts'
+import { lowerBound } from '../../base/collections.ts'
 import type { Rollout } from '../rollouts.ts'
 import { collectReadings, type MetricReadings } from './metric-readings.ts'
 import type { Reporter } from './reporter.ts'

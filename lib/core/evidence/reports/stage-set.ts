@@ -1,6 +1,6 @@
 import { VersionCache } from '../../base/memoize.ts'
 import { setView } from '../set-view-index.ts'
-import { insertSorted } from '../../base/sorted-list.ts'
+import { insertSorted } from '../../base/collections.ts'
 import type { Arm } from '../stage-plan.ts'
 import { type U64, byRank, type Ranked } from '../draws.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'

@@ -8,15 +8,21 @@ import { authorityDigest } from '../../trust/queries/state-digest.ts'
 import { isLifted } from '../../trust/queries/release-permission.ts'
 import { SECOND } from '../../base/units.ts'
 import { endorserOf } from '../../records/authority/approval-extensions.ts'
-import { duplicate, ignored, rejected, maxClockSkewMs } from '../offer-results.ts'
-import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
+import {
+  duplicate,
+  ignored,
+  maxClockSkewMs,
+  rejected,
+  type OfferResult,
+  type SetRef,
+  type SetView
+} from '../gossip-interface.ts'
 import { setView } from '../set-view-index.ts'
 import { toRoleRecord, conflictProof, type RoleRecord, type RoleStore } from './role-record.ts'
 import { AttestationStore, slotRecords, type AttestationSlot } from './attestation-store.ts'
 import { BeaconStore } from './beacon-store.ts'
 import { BrakeStore, type BrakeGroup } from './brake-store.ts'
-import { detectWithholding, type HadDigest } from './withholding.ts'
-import { evaluateFreshness } from './freshness.ts'
+import { detectWithholding, evaluateFreshness, type HadDigest } from './withholding.ts'
 import { buildRoleContext, type RoleContext } from './role-context.ts'
 import type {
   Attestations,

@@ -2,8 +2,7 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import { evidenceId } from '../../trust/ids.ts'
-import type { SetRef } from '../gossip-interface.ts'
-import { maxClockSkewMs } from '../offer-results.ts'
+import { maxClockSkewMs, type SetRef } from '../gossip-interface.ts'
 import type { RoleContext } from './role-context.ts'
 
 /** Evidence signed by a key that holds a role. Times are in unix ms. */

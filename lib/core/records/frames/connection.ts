@@ -1,8 +1,13 @@
-/** Gossip frames that manage connections: peer exchange, goodbye, membership proof, data port. */
+/**
+ * Gossip frames about a connection: the addresses of other peers, goodbye, proofs of membership and of
+ * a signer's key, and the release that a peer runs.
+ */
 import { membershipBytesMax } from '../../base/limits.ts'
-import { struct, encodeAndDecode, type Infer } from '../codec/codec.ts'
+import { encodeAndDecode, struct, type Codec, type Infer } from '../codec/codec.ts'
 import { inOrder } from '../codec/collections.ts'
-import { blob, fixed, key, u16, u8, uint, within } from '../codec/primitives.ts'
+import { blob, bool, fixed, id, key, oneOf, u16, u8, uint, within } from '../codec/primitives.ts'
+import { running } from './hello.ts'
+import { frameCodec } from './status.ts'
 
 /** Peer keys in one PX. */
 export const exchangeMax = 16
@@ -40,3 +45,50 @@ export const [encodeProof, decodeProof] = encodeAndDecode('cert', proof, 2 * mem
 
 /** Announces the TCP port for data connections to a peer with `HELLO_FEATURE.data`. */
 export const [encodeData, decodeData] = encodeAndDecode('data', data, 2)
+
+const octets = fixed(4)
+const ipv4: Codec<string> = {
+  write: (writer, host) => octets.write(writer, Uint8Array.from(host.split('.'), Number)),
+  read: (reader) => octets.read(reader).join('.')
+}
+
+/** Where the sender's packets from a peer come from. */
+export type ObservedAddress = Infer<typeof observed>
+const observed = struct({
+  /** An IPv4 address in dotted form. */
+  host: ipv4,
+  port: within(u16, { min: 1 }),
+  key
+})
+
+export type Addresses = Infer<typeof addresses>
+const addresses = struct({
+  /** The peers do not learn addresses, so they stay unconnected unless the receiver dials them. */
+  cannotDial: bool,
+  peers: inOrder(exchangeMax, observed)
+})
+
+export const [encodeAddresses, decodeAddresses] = encodeAndDecode('addrs', addresses, 1_024)
+
+export type SignerProof = Infer<typeof signerProof>
+const signerProof = struct({
+  /**
+   * The Ed25519 key that writes a feed, the X25519 key with which a signer decrypts, or a signing
+   * key that is proven through its delegate.
+   */
+  kind: oneOf(['feed', 'reader', 'delegate']),
+  key,
+  /** A signature or a box, bound to the connection. A delegate's key and delegation come first. */
+  proof: blob(160)
+})
+
+export const signerFrame = frameCodec('signer proof', signerProof)
+
+/** Supported gossip protocol versions. Version 2 adds RUNS and BEHIND. */
+export const wireVersions = { low: 1, high: 2 } as const
+
+/** Updates the running release announced in HELLO. Null if none is running. */
+export const [encodeRuns, decodeRuns] = encodeAndDecode('runs', running, 64)
+
+/** Tells a peer on an older release that the fleet has completed `release`. */
+export const [encodeBehind, decodeBehind] = encodeAndDecode('behind', id, 32)

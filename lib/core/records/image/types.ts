@@ -41,3 +41,18 @@ export interface ImageMetadata {
   /** Sorted by path. The root comes first, and every other entry's parent is a folder entry. */
   readonly entries: readonly ImageEntry[]
 }
+
+/** Paths inside a container. */
+export const containerPaths = {
+  /** Read-only; holds the next four. */
+  node: '/upswell',
+  state: '/upswell/state',
+  config: '/upswell/config',
+  params: '/upswell/params.json',
+  eras: '/upswell/eras',
+  tree: '/',
+  tmp: '/tmp'
+} as const
+
+/** The folder of a state generation that holds volumes. Only root can enter it. */
+export const volumesFolder = 'image-volumes'

@@ -1,5 +1,5 @@
 /** Reads the command of a data release that makes an existing service load the files. */
-import { shellQuote } from '../../base/shell.ts'
+import { shellQuote } from '../../base/format-text.ts'
 import { readStart } from './commands.ts'
 import type { Field } from './field.ts'
 import type { Activate, Argv } from './types.ts'

@@ -2,8 +2,7 @@
  * Runs canary analyses from what is installed and what was measured. The daemon, the updater and
  * the simulator supply those two, and roll back while the state is `regressed`.
  */
-import { memoize } from '../../base/memoize.ts'
-import { cached } from '../../base/once.ts'
+import { cached, memoize } from '../../base/memoize.ts'
 import { nextAttempt, noAttempts } from '../../blame/attempts.ts'
 import { unmatchedRoute, type ScheduledJobs } from '../../records/measurement.ts'
 import {

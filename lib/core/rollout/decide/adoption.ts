@@ -7,7 +7,7 @@ import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
 import { hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
-import { inServiceOf } from '../../records/authority/in-service-extension.ts'
+import { inServiceOf } from '../../records/authority/release-extensions.ts'
 import {
   channelMembers,
   followersOf,

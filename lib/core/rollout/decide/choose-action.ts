@@ -44,7 +44,7 @@ import {
 import type { RolloutAction, ConditionId } from '../state/decision.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { markOf, type Run, type OwnEnrolment } from '../state/memory.ts'
-import { once } from '../../base/once.ts'
+import { once } from '../../base/memoize.ts'
 import { isTooNew } from '../eligibility/operator-conditions.ts'
 import { catchUpCandidates, missedReleases } from '../eligibility/intermediate-release.ts'
 import { isNewer, runsNewerRelease } from '../outcome/release-queue.ts'

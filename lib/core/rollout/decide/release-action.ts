@@ -1,8 +1,8 @@
 /** Determines the next step towards installing one release. */
 import { equal, type Bytes } from '../../base/bytes.ts'
-import { once } from '../../base/once.ts'
+import { once } from '../../base/memoize.ts'
 import { prefetchMs } from '../../evidence/draws.ts'
-import type { Ground } from '../../grounds/grounds.ts'
+import type { Ground } from '../../grounds/switch-rule.ts'
 import { isCandidateRelease, isTooNew } from '../eligibility/operator-conditions.ts'
 import { missingApproval } from '../eligibility/version-step.ts'
 import { smallWidth } from '../plan/small-steps.ts'

@@ -4,7 +4,7 @@ import { dataFormatOf, preventsReturn } from '../../records/authority/data-forma
 import { artifactsFor } from '../../records/authority/platforms.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import type { Artifact } from '../../records/authority/release.ts'
-import { wireVersions } from '../../records/frames/version-exchange.ts'
+import { wireVersions } from '../../records/frames/connection.ts'
 import { findUnmet } from '../../records/ota-json/requirements.ts'
 import { compareToInstalled } from '../../trust/state/release-order.ts'
 import type { RolloutContext } from '../progress/context.ts'

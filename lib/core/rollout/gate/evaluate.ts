@@ -13,7 +13,7 @@ import type { Aggregate, OverdueCounts } from '../../evidence/reports/aggregator
 import { metricsOf } from '../plan/gate-extensions.ts'
 import { absolute, liarBudget, relative, share, type Block } from './e-process.ts'
 import { metricEvidenceLg } from './quantile-test.ts'
-import { cached } from '../../base/once.ts'
+import { cached } from '../../base/memoize.ts'
 
 type Gate = Policy['gate']
 

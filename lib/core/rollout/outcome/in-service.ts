@@ -1,7 +1,7 @@
 /** Finds the release that is in service in a channel, from the outcomes of its rollouts. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { networkRules } from '../../evidence/modes.ts'
-import type { NamedOutcomes } from '../../records/authority/in-service-extension.ts'
+import type { NamedOutcomes } from '../../records/authority/release-extensions.ts'
 import { pathReleases } from '../../trust/queries/path-releases.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'

@@ -2,7 +2,7 @@
  * Answers "how did this rollout end?". `sources` lists everything that a machine believes, in order
  * of precedence, and who believes it. The first source with an answer wins.
  */
-import { cached } from '../../base/once.ts'
+import { cached } from '../../base/memoize.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { findProof } from './proof.ts'

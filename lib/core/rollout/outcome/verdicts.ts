@@ -4,7 +4,7 @@
  * The others show it: members that hear of a halt in time follow it, and sign it too.
  */
 import { toHex } from '../../base/bytes.ts'
-import { cached } from '../../base/once.ts'
+import { cached } from '../../base/memoize.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import type {
@@ -13,7 +13,7 @@ import type {
   MajorityVerdict,
   Voter
 } from '../../evidence/reports/verdict-set.ts'
-import { inServiceOf } from '../../records/authority/in-service-extension.ts'
+import { inServiceOf } from '../../records/authority/release-extensions.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import { expectedDuration } from '../plan/duration.ts'

@@ -1,4 +1,4 @@
-import { cached } from '../../base/once.ts'
+import { cached } from '../../base/memoize.ts'
 /** Parses and evaluates label selectors. */
 
 /** A node's labels by name. `platform` is set automatically. */

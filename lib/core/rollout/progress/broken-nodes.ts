@@ -2,7 +2,7 @@
  * Finds the nodes that a bad release has left broken. The next release starts on them, but a pass
  * there is measured against a broken version, and so says little about the healthy nodes.
  */
-import { cached, once } from '../../base/once.ts'
+import { cached, once } from '../../base/memoize.ts'
 import {
   dataFormatOf,
   preventsReturn,

@@ -1,6 +1,6 @@
 /** The rules for a node that has a mirror and no peer. It can neither report nor take a turn. */
 import { jitterMs } from '../../evidence/draws.ts'
-import { reportersOf } from '../../records/authority/reporters-extension.ts'
+import { reportersOf } from '../../records/authority/release-extensions.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { includesId, type DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'

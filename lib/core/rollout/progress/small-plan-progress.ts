@@ -1,6 +1,6 @@
 /** Sorts the members of a small plan by what they have reported. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
-import { cached } from '../../base/once.ts'
+import { cached } from '../../base/memoize.ts'
 import { MINUTE } from '../../base/units.ts'
 import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
 import { drawPosition } from '../../evidence/draws.ts'

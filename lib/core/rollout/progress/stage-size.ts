@@ -5,7 +5,7 @@ import { drawPosition } from '../../evidence/draws.ts'
 import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
 import { censusMax, type CensusMember } from '../../evidence/census/census-set.ts'
 import { channelMembers, type MembersInput } from '../state/members.ts'
-import { cached } from '../../base/once.ts'
+import { cached } from '../../base/memoize.ts'
 
 /**
  * Counts the nodes actually assigned to a stage's canary arm, or returns null if the census is

@@ -11,7 +11,7 @@ import {
   censusTtlMs
 } from '../../evidence/census/census-set.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
-import { wireVersions } from '../../records/frames/version-exchange.ts'
+import { wireVersions } from '../../records/frames/connection.ts'
 import { draw64 } from '../../trust/draw.ts'
 import { checkAttestations } from '../approval/authority-checks.ts'
 import { authorityCheckInput } from '../progress/context.ts'

@@ -3,7 +3,7 @@
  * provide the evidence that decides it.
  */
 import type { Bytes } from '../../base/bytes.ts'
-import { cached } from '../../base/once.ts'
+import { cached } from '../../base/memoize.ts'
 import { PPM } from '../../base/units.ts'
 import { jitterDraw, type U64 } from '../../evidence/draws.ts'
 import { rulesOf } from '../../evidence/modes.ts'

@@ -2,7 +2,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import type { MajorityVerdict } from '../../evidence/reports/verdict-set.ts'
-import type { Ground } from '../../grounds/grounds.ts'
+import type { Ground } from '../../grounds/switch-rule.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { QuarantineReason } from '../../records/journal-line.ts'
 import type { Phase, RolloutMemory } from './memory.ts'

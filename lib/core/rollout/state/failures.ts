@@ -3,7 +3,7 @@
  * accepted with `widen`, an operator's rejection, and those of nodes that were broken before.
  */
 import { fromChars, type Bytes } from '../../base/bytes.ts'
-import { cached } from '../../base/once.ts'
+import { cached } from '../../base/memoize.ts'
 import { isAtLeast } from '../../base/parse.ts'
 import { SECOND } from '../../base/units.ts'
 import { networkRules } from '../../evidence/modes.ts'

@@ -3,7 +3,7 @@ import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError, attempt } from '../../base/errors.ts'
 import { PPM } from '../../base/units.ts'
 import { planRules } from '../../evidence/modes.ts'
-import { inServiceOf } from '../../records/authority/in-service-extension.ts'
+import { inServiceOf } from '../../records/authority/release-extensions.ts'
 import { rolloutsOf, type Rollout } from '../../evidence/rollouts.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
@@ -21,7 +21,7 @@ import {
   type Permission
 } from '../../trust/queries/release-permission.ts'
 import { checkPolicy } from '../plan/validate-policy.ts'
-import { cached } from '../../base/once.ts'
+import { cached } from '../../base/memoize.ts'
 
 /** A release's signatures and controls, whether or not it has a quorum. */
 export interface ReleaseAuthorization {

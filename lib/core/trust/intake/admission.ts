@@ -1,35 +1,69 @@
-import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { lowerBound } from '../../base/collections.ts'
 import type { Code } from '../../base/error-codes.ts'
-import { isOtaError, attempt } from '../../base/errors.ts'
-import { channelsMax, trustForksMax } from '../../base/limits.ts'
+import { attempt, isOtaError } from '../../base/errors.ts'
+import { channelsMax, pendingPerKeyMax, trustForksMax } from '../../base/limits.ts'
 import type { Statement } from '../../records/authority/statement.ts'
-import type { StatementStatus } from '../state/statement-status.ts'
-import type { TrustState, RetainedStatement } from '../state/trust-state.ts'
-import { countUnderCurrent } from '../state/evaluate-statement.ts'
-import type { ParsedStatement, KnownRelease } from '../state/known-statement.ts'
-import { Ledger } from '../state/ledger.ts'
-import { conflictingReleases, retires } from '../state/release-order.ts'
-import { trustKeys } from '../state/quorum.ts'
+import { keyPartOf, supersededParts } from '../private/held-records.ts'
 import { isTrustExpired } from '../state/derive-state.ts'
-import { lowerBound } from '../../base/sorted-list.ts'
+import { countUnderCurrent } from '../state/evaluate-statement.ts'
+import type { KnownRelease, ParsedStatement } from '../state/known-statement.ts'
+import { Ledger } from '../state/ledger.ts'
+import { trustKeys } from '../state/quorum.ts'
+import { conflictingReleases, retires } from '../state/release-order.ts'
+import type { StatementStatus } from '../state/statement-status.ts'
+import type { RetainedStatement, TrustState } from '../state/trust-state.ts'
+import { unlinkedAncestors } from '../state/unlinked-ancestors.ts'
+import { obsoleteChanges } from '../state/variable-changes.ts'
 import {
   evictStatements,
   exceedsQuota,
+  issuedMs,
   redundantRevokes,
   replacedRevokes,
   type Retention
 } from './eviction.ts'
+import { readStatement } from './read-statement.ts'
 import {
   eligibleKeys,
-  sameEntries,
   mergeSignatures,
+  sameEntries,
   withEntries,
   type MergedSignatures
 } from './signatures.ts'
-import { excessPending } from './pending-limits.ts'
-import { readStatement } from './read-statement.ts'
-import { keyPartOf, supersededParts } from '../private/held-records.ts'
-import { obsoleteChanges } from '../state/variable-changes.ts'
+
+/**
+ * Hex ids of the pending statements to discard. A pending statement is discarded if it is now
+ * refused, if no current key of its role has signed it, or if it is not among the 16 newest of any
+ * of its signers. Keeping the newest ensures that abandoned drafts never block a new draft. Trusts
+ * that may complete the chain are kept.
+ */
+export function excessPending(ledger: Ledger): ReadonlySet<string> {
+  const { trust } = ledger
+  const drop = new Set<string>(ledger.waiting)
+  const byKey = new Map<string, RetainedStatement[]>()
+  for (const hex of ledger.waiting) {
+    const entry = ledger.held.get(hex)
+    if (entry === undefined || entry.status.tag === 'refused' || trust === null) continue
+    for (const { key } of countUnderCurrent(entry.parsed, trust).signers) {
+      const list = byKey.get(toHex(key)) ?? []
+      byKey.set(toHex(key), [...list, entry])
+    }
+  }
+  for (const list of byKey.values()) {
+    for (const { parsed } of list.toSorted(newestFirst).slice(0, pendingPerKeyMax)) {
+      drop.delete(toHex(parsed.known.id))
+    }
+  }
+  for (const { id } of unlinkedAncestors(ledger.network, ledger.trusts, ledger.held)) {
+    drop.delete(toHex(id))
+  }
+  return drop
+}
+
+function newestFirst(a: RetainedStatement, b: RetainedStatement): number {
+  return issuedMs(b.parsed) - issuedMs(a.parsed) || compare(a.parsed.known.id, b.parsed.known.id)
+}
 
 /** The result of submitting one statement. */
 export type AdmissionResult =

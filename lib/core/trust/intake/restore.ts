@@ -8,7 +8,7 @@ import { Ledger } from '../state/ledger.ts'
 import { trustKeys } from '../state/quorum.ts'
 import { toStateInput, deriveTrustState, advanceChain } from '../state/derive-state.ts'
 import { eligibleKeys, enrolKeysOfChain, mergeSignatures, withEntries } from './signatures.ts'
-import { excessPending } from './pending-limits.ts'
+import { excessPending } from './admission.ts'
 import { readStatement } from './read-statement.ts'
 import { redundantRevokes } from './eviction.ts'
 

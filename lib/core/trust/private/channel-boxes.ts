@@ -4,8 +4,11 @@
  * own channel. Revocation is left to the group key.
  */
 import { concat, equal, fromText, toHex, type Bytes } from '../../base/bytes.ts'
-import { channelKeysOf, type ChannelKeys } from '../../records/authority/channel-keys.ts'
-import type { KeyRecord } from '../../records/authority/key-record.ts'
+import {
+  channelKeysOf,
+  type ChannelKeys,
+  type KeyRecord
+} from '../../records/authority/key-record.ts'
 import { hash } from '../hash.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { box, boxPairFromSeed, openBox, type BoxPair } from './box.ts'

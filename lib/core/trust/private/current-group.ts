@@ -1,6 +1,6 @@
 /** Decides whether the newest key record may still be used to encrypt a release. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
-import { keptRevocationsOf } from '../../records/authority/kept-revocations.ts'
+import { keptRevocationsOf } from '../../records/authority/trust-extensions.ts'
 import type { InviteEntry, KeyRecord } from '../../records/authority/key-record.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 import { isInviteOf, keptInvitesOf, revokedSlotsOf } from '../revocations.ts'

@@ -1,6 +1,6 @@
 /** Finds the invites whose key trees a former enroller was given, and so can still use. */
 import { equal, type Bytes } from '../../base/bytes.ts'
-import { rotatedKeysOf } from '../../records/authority/kept-invites.ts'
+import { rotatedKeysOf } from '../../records/authority/trust-extensions.ts'
 import { issueVersionsOf } from '../../records/authority/key-record.ts'
 import { hasKey, roleMembers } from '../state/quorum.ts'
 import type { TrustState } from '../state/trust-state.ts'

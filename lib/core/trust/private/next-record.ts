@@ -3,13 +3,16 @@ import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError, orNull } from '../../base/errors.ts'
 import type { Random } from '../../base/ports.ts'
 import {
+  channelSeedsMax,
   earlierGroupsMax,
   encodeKeyPart,
   encodeKeyRecord,
+  inviteChannelsOf,
   keyPartBytes,
   keyPartsMax,
   keyPartType,
   recordBytesMax,
+  withChannelKeys,
   withIssueVersions,
   type KeyPart,
   type KeyRecord
@@ -43,11 +46,6 @@ import {
   type InviteSecret,
   type ReaderSecret
 } from './record-boxes.ts'
-import {
-  channelSeedsMax,
-  inviteChannelsOf,
-  withChannelKeys
-} from '../../records/authority/channel-keys.ts'
 import { allChanges } from '../state/variable-changes.ts'
 import { channelPair, limitedInvites, openChannelKeys, sealChannelKeys } from './channel-boxes.ts'
 

@@ -1,7 +1,7 @@
 /** Tells from the statements alone which releases convert the app's data one way. For display. */
 import { equal } from '../../base/bytes.ts'
 import { dataFormatOf, preventsReturn } from '../../records/authority/data-format.ts'
-import { inServiceOf } from '../../records/authority/in-service-extension.ts'
+import { inServiceOf } from '../../records/authority/release-extensions.ts'
 import type { Release } from '../../records/authority/release.ts'
 import type { KnownRelease } from '../state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../state/release-order.ts'

@@ -5,7 +5,7 @@
 import { equal, toHex } from '../../base/bytes.ts'
 import { isAtLeast } from '../../base/parse.ts'
 import { dataFormatOf, oneWaySince } from '../../records/authority/data-format.ts'
-import { inServiceOf } from '../../records/authority/in-service-extension.ts'
+import { inServiceOf } from '../../records/authority/release-extensions.ts'
 import { artifactsFor } from '../../records/authority/platforms.ts'
 import { treesKey, type Release } from '../../records/authority/release.ts'
 import type { KnownRelease } from '../state/known-statement.ts'

@@ -3,13 +3,16 @@
  */
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { memoize } from '../../base/memoize.ts'
-import type { TrustState } from '../state/trust-state.ts'
 import type { Floor } from '../../records/authority/common-fields.ts'
-import type { KnownControl, KnownRelease } from '../state/known-statement.ts'
-import { compareOrder } from '../state/release-order.ts'
-import { countSigners, hasQuorum } from '../state/quorum.ts'
-import { namedTrust, findStoredRelease } from '../state/derive-state.ts'
 import { isImmediate } from '../../records/authority/pace-extension.ts'
+import type { RoleName } from '../../records/authority/roles.ts'
+import type { Trust } from '../../records/authority/trust.ts'
+import type { RemoteRequest } from '../../records/frames/remote.ts'
+import { findStoredRelease, namedTrust } from '../state/derive-state.ts'
+import type { KnownControl, KnownRelease } from '../state/known-statement.ts'
+import { countSigners, hasKey, hasQuorum } from '../state/quorum.ts'
+import { compareOrder } from '../state/release-order.ts'
+import type { TrustState } from '../state/trust-state.ts'
 
 export interface Permission {
   readonly have: number
@@ -173,4 +176,20 @@ function setsFloor(trustState: TrustState, { id, body, signers }: KnownRelease):
 function floorRelease(trustState: TrustState, floor: Floor, self: Bytes): KnownRelease | null {
   if (floor.tag === 'none') return null
   return findStoredRelease(trustState, floor.tag === 'self' ? self : floor.id)
+}
+
+/** Logs are for those who can read failure reports. */
+export const remoteRoles: Readonly<Record<RemoteRequest['action'], readonly RoleName[]>> = {
+  logs: ['root', 'release', 'enrol'],
+  restart: ['root', 'release'],
+  'stop-run': ['root', 'release'],
+  move: ['enrol']
+}
+
+/** One key is enough, because no action changes what a node runs. */
+export function maySend(
+  trust: Trust,
+  { action, signer }: Pick<RemoteRequest, 'action' | 'signer'>
+): boolean {
+  return remoteRoles[action].some((role) => hasKey(trust, role, signer))
 }

@@ -26,7 +26,7 @@ import {
 } from './statement-status.ts'
 import { unlinkedAncestors } from './unlinked-ancestors.ts'
 import { isImmediate } from '../../records/authority/pace-extension.ts'
-import { keptChangesOf } from '../../records/authority/kept-changes.ts'
+import { keptChangesOf } from '../../records/authority/trust-extensions.ts'
 import { changeRef } from './variable-changes.ts'
 import { retires } from './release-order.ts'
 

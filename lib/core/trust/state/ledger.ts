@@ -12,7 +12,7 @@ import type {
   KnownStatement
 } from './known-statement.ts'
 import { markReusedDraws } from './draw-reuse.ts'
-import { insertSorted, removeSorted } from '../../base/sorted-list.ts'
+import { insertSorted, removeSorted } from '../../base/collections.ts'
 import {
   toStateInput,
   byChannel,

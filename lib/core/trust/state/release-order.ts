@@ -1,10 +1,10 @@
 /** Ordering of releases within a channel, and which of them later ones name as in service. */
 import { equal } from '../../base/bytes.ts'
-import { inServiceOf } from '../../records/authority/in-service-extension.ts'
+import { inServiceOf } from '../../records/authority/release-extensions.ts'
 import type { Release } from '../../records/authority/release.ts'
 import type { TrustState } from './trust-state.ts'
 import type { KnownRelease } from './known-statement.ts'
-import { lowerBound } from '../../base/sorted-list.ts'
+import { lowerBound } from '../../base/collections.ts'
 import { retirementOf, type Control } from '../../records/authority/control.ts'
 
 type Numbered = Pick<Release, 'epoch' | 'seq'>

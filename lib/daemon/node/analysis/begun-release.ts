@@ -1,7 +1,7 @@
 /** Tells which later release may already have changed what the running version depends on. */
 import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { networkRules } from '../../../core/evidence/modes.ts'
-import { maxClockSkewMs } from '../../../core/evidence/offer-results.ts'
+import { maxClockSkewMs } from '../../../core/evidence/gossip-interface.ts'
 import type { PoolView } from '../../../core/evidence/pool-view.ts'
 import { isWithdrawn, type Reporter } from '../../../core/evidence/reports/reporter.ts'
 import { dateOf } from '../../../core/rollout/state/failures.ts'

@@ -1,6 +1,5 @@
 /** Lets each `resume` and `widen --all` end the waits that this node has chosen by itself, once. */
-import { memoize } from '../../../core/base/memoize.ts'
-import { cached } from '../../../core/base/once.ts'
+import { cached, memoize } from '../../../core/base/memoize.ts'
 import { awaitsOldStart } from '../../../core/cutover/edges/rollback.ts'
 import { resumeNumber, widenedToAllMs } from '../../../core/trust/queries/release-permission.ts'
 import { admittedReleases } from '../../../core/trust/state/release-order.ts'

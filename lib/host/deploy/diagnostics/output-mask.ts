@@ -2,18 +2,18 @@
  * Hides the app's variables in output that leaves the server. The daemon does so when it reads the
  * output, because the launcher that writes it may be older, and the local log stays unchanged.
  */
-import { dirname, join } from 'node:path'
 import { randomBytes } from 'node:crypto'
+import { dirname, join } from 'node:path'
 import { fromText, toHex, toText, type Bytes } from '../../../core/base/bytes.ts'
 import { attempt, isOtaError, orNull } from '../../../core/base/errors.ts'
 import type { Clock, Disk } from '../../../core/base/ports.ts'
 import { DAY, KIB } from '../../../core/base/units.ts'
-import * as json from '../../../core/records/json-format.ts'
 import { decodeFailureReport, type ReportedFailure } from '../../../core/records/failure-report.ts'
+import * as json from '../../../core/records/json-format.ts'
+import { prefixBytesMax, prefixOfLine } from '../../../core/records/ota-json/process-names.ts'
 import { hash128 } from '../../../core/trust/hash.ts'
 import type { Failure } from './failure-store.ts'
 import { readLogEnds, sentLogFiles, type LogMask } from './log-tail.ts'
-import { findInStreams, streamsOf } from './process-streams.ts'
 import {
   cutSecret,
   edgeBytes,
@@ -27,6 +27,55 @@ import {
   type Fingerprint
 } from './secret-finder.ts'
 import { secretPieces } from './secret-pieces.ts'
+
+const newline = 0x0a
+
+interface Stream {
+  /** One instance's output, without prefixes. */
+  readonly bytes: Buffer
+  /** Where its parts are in the log. */
+  readonly parts: readonly ByteRange[]
+}
+
+export function streamsOf(log: Buffer): readonly Stream[] {
+  if (!log.includes(' | ')) return [{ bytes: log, parts: [{ start: 0, end: log.length }] }]
+  const byPrefix = new Map<string, { start: number; end: number }[]>()
+  for (let start = 0, end = 0; start < log.length; start = end) {
+    end = log.indexOf(newline, start) + 1 || log.length
+    const prefix = prefixOfLine(
+      log.toString('latin1', start, Math.min(end, start + prefixBytesMax))
+    )
+    const parts = byPrefix.get(prefix) ?? []
+    byPrefix.set(prefix, parts)
+    const last = parts.at(-1)
+    if (last?.end === start + prefix.length) last.end = end
+    else parts.push({ start: start + prefix.length, end })
+  }
+  return Array.from(byPrefix.values(), (parts) => ({
+    bytes: Buffer.concat(parts.map(({ start, end }) => log.subarray(start, end))),
+    parts
+  }))
+}
+
+/** Searches each stream, and returns the places in the log. No range covers a prefix. */
+function findInStreams(
+  log: Buffer,
+  find: (stream: Buffer) => readonly ByteRange[]
+): readonly ByteRange[] {
+  return streamsOf(log).flatMap(({ bytes, parts }) => {
+    const flags = flagsOf(bytes.length, find(bytes))
+    const ranges: ByteRange[] = []
+    let offset = 0
+    for (const { start, end } of parts) {
+      for (let at = start; at < end; at++, offset++) {
+        if (flags[offset] !== 1) continue
+        const earlier = ranges.at(-1)?.end === at ? ranges.pop() : undefined
+        ranges.push({ start: earlier?.start ?? at, end: at + 1 })
+      }
+    }
+    return ranges
+  })
+}
 
 /** A process that has a replaced value has ended by then. */
 const retirementMs = DAY

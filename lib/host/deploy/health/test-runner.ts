@@ -7,7 +7,7 @@ import { unlessRefused, type LauncherClient } from '../../launcher/launcher-clie
 import { listPidFiles, removePidFile, writePidFile } from '../../launcher/pid-files.ts'
 import { stopDescendants } from '../../launcher/process-group.ts'
 import { newProcessTag } from '../../system/process-tag.ts'
-import { signalGroup } from '../../system/signal-group.ts'
+import { signalGroup } from '../../system/deliver-signal.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import type { CommandBounds, RunningApp } from '../runner/runner.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'

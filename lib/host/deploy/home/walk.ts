@@ -1,11 +1,12 @@
 /** Symlink-safe operations on folders that the app can modify concurrently. */
 import { createHash } from 'node:crypto'
-import { constants, type BigIntStats, type Stats } from 'node:fs'
+import { chmodSync, constants, lstatSync, renameSync, type BigIntStats, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import { OtaError } from '../../../core/base/errors.ts'
+import { withSqliteFiles } from '../../../core/records/ota-json/state-sections.ts'
+import { isAccessible, unlessGone, withFile } from '../../system/files.ts'
 import { onDisk } from '../../system/system-errors.ts'
-import { withFile, isAccessible, unlessGone } from '../../system/files.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
 
@@ -183,4 +184,39 @@ async function listing(root: string): Promise<ReadonlyMap<string, string>> {
     }
   })
   return map
+}
+
+export function statOrNull(path: string): Stats | null {
+  return lstatSync(path, { throwIfNoEntry: false }) ?? null
+}
+
+/** The shortest prefix of `path` that is not a real folder below `root`; null if there is none. */
+export function firstNonFolder(root: string, path: string): string | null {
+  const names = ['.', ...path.split('/')]
+  const prefixes = names.map((_, index) => join(...names.slice(0, index + 1)))
+  return prefixes.find((prefix) => statOrNull(join(root, prefix))?.isDirectory() !== true) ?? null
+}
+
+/**
+ * Moves a file or folder, and a database's journal before it. Synchronous, so that a running app
+ * sees the intermediate states for only microseconds.
+ */
+export function moveWithJournal(from: string, to: string): void {
+  const found = lstatSync(from)
+  // Only root can move a read-only folder.
+  if (found.isDirectory()) chmodSync(from, found.mode | 0o700)
+  for (const suffix of found.isFile() ? withSqliteFiles('').toReversed() : ['']) {
+    if (statOrNull(`${from}${suffix}`) !== null) renameSync(`${from}${suffix}`, `${to}${suffix}`)
+  }
+}
+
+/** Changes the entries of a folder that may be read-only. */
+export function whileWritable(folder: string, change: () => void): void {
+  const { mode } = lstatSync(folder)
+  chmodSync(folder, mode | 0o700)
+  try {
+    change()
+  } finally {
+    chmodSync(folder, mode)
+  }
 }

@@ -15,8 +15,14 @@ import type { Disk } from '../../../core/base/ports.ts'
 import { isWithin } from '../../../core/records/build-recipe.ts'
 import * as json from '../../../core/records/json-format.ts'
 import { onDisk } from '../../system/system-errors.ts'
-import { removeState, type Owner } from './walk.ts'
-import { firstNonFolder, moveWithJournal, statOrNull, whileWritable } from './tree-entries.ts'
+import {
+  firstNonFolder,
+  moveWithJournal,
+  removeState,
+  statOrNull,
+  whileWritable,
+  type Owner
+} from './walk.ts'
 
 const ownerWrite = 0o200
 const ownerExec = 0o100

@@ -12,7 +12,7 @@ import { oldLauncherWarning, type LauncherAge } from '../../launcher/launcher-ag
 import { checkStart } from '../spec/check-start.ts'
 import { withFastTimers } from '../spec/fast-timers.ts'
 import { InstalledTrees } from '../trees/installed-trees.ts'
-import { PersistentPaths } from '../trees/persistent-paths.ts'
+import { PersistentPaths, type TreeOrigin } from '../trees/persistent-paths.ts'
 import type { Owner } from '../home/walk.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import { errnoOf } from '../../system/system-errors.ts'
@@ -40,7 +40,6 @@ import { withVariables } from '../spec/channel-variables.ts'
 import type { Variable } from '../../../core/variables/values.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
 import { lostProcess } from '../spec/processes.ts'
-import type { TreeOrigin } from '../trees/persist-history.ts'
 
 /** The signed properties of a release's artifact for this platform. */
 export interface ReleaseFacts {

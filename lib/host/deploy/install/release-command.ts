@@ -23,7 +23,7 @@ import {
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { versionHealth } from '../../../core/cutover/version-health.ts'
 import { stopGroup } from '../../launcher/process-group.ts'
-import { signalGroup } from '../../system/signal-group.ts'
+import { signalGroup } from '../../system/deliver-signal.ts'
 import { runsReleaseCommand } from '../../../core/records/authority/pace-extension.ts'
 import type { Hook } from '../../../core/records/ota-json/types.ts'
 import { readOtaJson } from '../spec/runspec.ts'

@@ -18,7 +18,7 @@ import { type LauncherClient, unlessRefused } from '../../launcher/launcher-clie
 import { listPids, readStat, readStatus } from '../../system/proc.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import { readOtaJson } from '../spec/runspec.ts'
-import { readLastError, readLogEnd } from '../diagnostics/log-end.ts'
+import { readLastError, readLogEnd } from '../diagnostics/log-tail.ts'
 import type { TestRunner } from '../health/test-runner.ts'
 import type { ExternalApp, RunCommand } from '../runner/runner.ts'
 import type { MetricScraper, ScrapeResult } from './metric-scraper.ts'

@@ -8,9 +8,8 @@ import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { CutoverState, SlotName } from '../../../core/cutover/state.ts'
 import { isUp, otherSlot } from '../../../core/cutover/step-builder.ts'
-import { InstalledFiles, type InstalledFilesDeps } from './installed-files.ts'
+import { dropDamagedMetadata, InstalledFiles, type InstalledFilesDeps } from './installed-files.ts'
 import { JournalRepair } from './journal-repair.ts'
-import { dropDamagedMetadata } from './restore-settings.ts'
 import { TreeRepair, type TreeSource } from './tree-repair.ts'
 
 interface HomeRepairDeps

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { startProcess, type Started, type StartOptions } from '../../launcher/start-process.ts'
 import { runBounded, type CommandResult, type RunBounds } from '../../system/run-bounded.ts'
 import type { ShadowJob } from './messages.ts'
-import { behindWrappers, type Command } from '../../sandbox/privileges/app-environment.ts'
+import { behindWrappers, type Command } from '../../sandbox/privileges/app-user.ts'
 import { unlessUnreadable } from '../../system/files.ts'
 import { readLimit } from '../../system/proc.ts'
 

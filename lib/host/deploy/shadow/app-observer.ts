@@ -11,7 +11,7 @@ import { closeOutput, type Started } from '../../launcher/start-process.ts'
 import { portExpander, freePort } from '../../launcher/ports.ts'
 import { addressOf, bindRaw, isRaw, type RawSocket } from '../../launcher/raw-socket.ts'
 import { EgressMonitor } from '../../sandbox/egress/monitor.ts'
-import { signalGroup } from '../../system/signal-group.ts'
+import { signalGroup } from '../../system/deliver-signal.ts'
 import {
   readProc,
   listDescriptors,

@@ -1,9 +1,11 @@
 import { findRow } from '../../../core/blame/blame.ts'
 import { newDestinationRows } from '../../../core/blame/other-rows.ts'
 import type { CheckRequirement } from '../../../core/cutover/state.ts'
-import type { Destination } from '../../sandbox/egress/destination.ts'
-import { destinationMatcher } from '../../sandbox/egress/declared-destinations.ts'
-import { namedMatcher } from '../../sandbox/egress/named-destinations.ts'
+import {
+  destinationMatcher,
+  namedMatcher,
+  type Destination
+} from '../../sandbox/egress/destination.ts'
 import { evaluateEgress } from '../../sandbox/egress/verdict.ts'
 import type { ObserverReason } from './messages.ts'
 import type { ShadowAnswer } from './report.ts'

@@ -4,21 +4,58 @@ import { fromText, toText } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { DAY } from '../../../core/base/units.ts'
+import type { CheckRequirement } from '../../../core/cutover/state.ts'
+import { containerPaths, volumesFolder } from '../../../core/records/image/types.ts'
+import * as json from '../../../core/records/json-format.ts'
 import { isReservedEnv } from '../../../core/records/ota-json/commands.ts'
+import { isDataRelease } from '../../../core/records/ota-json/data-release.ts'
 import { decodeOtaJson } from '../../../core/records/ota-json/decode.ts'
+import { namesStateFolder } from '../../../core/records/ota-json/editor-forms.ts'
 import { handoverChoice } from '../../../core/records/ota-json/own-files.ts'
+import { withInheritedHeaders, type Probe } from '../../../core/records/ota-json/probes.ts'
 import { describeNeed, findUnmet } from '../../../core/records/ota-json/requirements.ts'
 import type { Argv, OtaJson } from '../../../core/records/ota-json/types.ts'
-import type { CheckRequirement } from '../../../core/cutover/state.ts'
 import { stopSignals } from '../../launcher/types.ts'
-import * as json from '../../../core/records/json-format.ts'
-import { isDataRelease } from '../../../core/records/ota-json/data-release.ts'
-import { dataSettings } from './data-paths.ts'
+import { minLimit, stricter as lowerLimits } from '../../sandbox/privileges/limits.ts'
 import { withArguments } from './local-arguments.ts'
 import { processSpecs, withSelection } from './processes.ts'
 import { runSpecFormat, type Limits, type RunSpec } from './runspec-format.ts'
-import { type Probe, withInheritedHeaders } from '../../../core/records/ota-json/probes.ts'
-import { minLimit, stricter as lowerLimits } from '../../sandbox/privileges/limits.ts'
+
+/** `PATH_MAX` of Linux. */
+const pathLengthMax = 4_096
+
+/**
+ * What may be a path in an argument or a variable: the whole text, the value of an option, and each
+ * word of a list, URL or shell command. The state folder is written as `{state}`.
+ */
+export function pathsIn(text: string): readonly string[] {
+  if (text.length > pathLengthMax || text.includes('\0')) return []
+  const plain = text.replaceAll(/\$(?:OTA_STATE_DIR\b|\{OTA_STATE_DIR\})/g, '{state}')
+  const words = plain.split(/[\s=:,;?'"]+/)
+  return [...words, ...[plain, plain.replace(/^[^=/]*=/, '')].filter(isPathWithSpaces)]
+    .filter((word) => word.includes('/') || word.includes('{state}'))
+    .map((word) => word.replace(/^.*(?=\{state\})|^-\w(?=\/)/, ''))
+}
+
+function isPathWithSpaces(text: string): boolean {
+  return text.startsWith('/') && text.includes(' ')
+}
+
+/** `settings` are the main process's arguments and the values of its variables. */
+function dataSettings(
+  { image, handover: { sharedFolders = [] } }: OtaJson,
+  dataPaths: readonly string[],
+  settings: readonly string[]
+): Pick<RunSpec, 'dataPaths' | 'sharedFolders'> {
+  const onHost = (path: string): string =>
+    image ? `{state}/${volumesFolder}${path.replace(/^\{state\}/, containerPaths.state)}` : path
+  const inState = image ? settings.flatMap(pathsIn).filter(namesStateFolder) : []
+  const declared = [...dataPaths, ...inState]
+  return {
+    ...(declared.length > 0 && { dataPaths: declared.map(onHost) }),
+    ...(sharedFolders.length > 0 && { sharedFolders: sharedFolders.map(onHost) })
+  }
+}
 
 /** Operator commands that run before and after a version change, outside the jail. */
 export interface LocalHooks {

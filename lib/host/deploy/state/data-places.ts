@@ -9,10 +9,10 @@ import { unlessUnreadable } from '../../system/files.ts'
 import { errnoOf } from '../../system/system-errors.ts'
 import { copiesOnDisk } from '../home/ownership.ts'
 import { isInAny } from '../home/walk.ts'
-import { pathsIn } from '../spec/data-paths.ts'
+import { pathsIn } from '../spec/runspec.ts'
 import type { Installation } from '../spec/installation.ts'
 import { selectedProcesses } from '../spec/processes.ts'
-import { volumesFolder } from '../../../core/records/image/container-paths.ts'
+import { volumesFolder } from '../../../core/records/image/types.ts'
 
 /** Of the entries that are read in the home, and again outside it. Reading more would delay a start. */
 const entriesMax = 2_000

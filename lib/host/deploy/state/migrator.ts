@@ -1,14 +1,19 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, orNull } from '../../../core/base/errors.ts'
+import type { Disk } from '../../../core/base/ports.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
-import type { Pair } from '../../../core/records/current-pointer.ts'
-import { readOtaJson, type LocalApp } from '../spec/runspec.ts'
-import type { FailureRecorder } from '../diagnostics/failure-store.ts'
-import { onDisk } from '../../system/system-errors.ts'
+import type { Pair, Pointer } from '../../../core/records/current-pointer.ts'
 import type { Jail, JailLookup } from '../../sandbox/jail/jail.ts'
+import { onDisk } from '../../system/system-errors.ts'
+import type { FailureRecorder } from '../diagnostics/failure-store.ts'
+import { journalReasonOf } from '../diagnostics/journal-reason.ts'
+import type { Home } from '../home/home.ts'
+import { firstDifference } from '../home/walk.ts'
+import { readInstallation, type HomeContext } from '../spec/installation.ts'
+import { readOtaJson, type LocalApp } from '../spec/runspec.ts'
 import type { HookOutcome } from './jailed-hook.ts'
 import { runLocalHook } from './local-hook.ts'
 import type { OperatorHooks } from './operator-hooks.ts'
@@ -19,9 +24,6 @@ import {
   type TransitionDeps,
   type TransitionResult
 } from './transition.ts'
-import { firstDifference } from '../home/walk.ts'
-import { journalReasonOf } from '../diagnostics/journal-reason.ts'
-import { readInstallation, type HomeContext } from '../spec/installation.ts'
 
 export type StateCommand = Extract<Command, { tag: 'migrate' | 'down' }>
 
@@ -249,4 +251,14 @@ async function recreateFolder(path: string): Promise<string> {
     await mkdir(path, { mode: 0o700 })
   })
   return path
+}
+
+/** Whether the installed release can convert its state to the previous version's schema. */
+export async function canMigrateDown(
+  disk: Disk,
+  home: Home,
+  { release, prev }: Pointer
+): Promise<boolean> {
+  const ota = await orNull(() => readOtaJson(disk, home.tree(release)))
+  return ota?.state.downTo.includes(Number(prev?.gen.split('-')[0])) ?? false
 }

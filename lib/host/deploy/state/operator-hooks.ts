@@ -3,13 +3,16 @@
  * about every planned stop. `hooks.before` may take a backup or drain the server, so it never runs
  * again for an upgrade once it has succeeded.
  */
-import { stopsApp } from '../../../core/cutover/guard/app-state.ts'
+import { dirname, join } from 'node:path'
+import { fromText, toText } from '../../../core/base/bytes.ts'
+import { orNull } from '../../../core/base/errors.ts'
+import type { Disk } from '../../../core/base/ports.ts'
 import type { Event } from '../../../core/cutover/events.ts'
+import { stopsApp } from '../../../core/cutover/guard/app-state.ts'
 import type { HookAnswer, StopRequest } from '../../../core/cutover/guard/stop-request.ts'
 import type { Home } from '../home/home.ts'
 import type { HookMoment } from '../spec/runspec.ts'
 import { FinalHook, type FinalHookDeps } from './final-hook.ts'
-import { loadHookMoment, saveHookMoment, type HookMomentDeps } from './hook-moment.ts'
 import {
   callLocalHook,
   logHookFailure,
@@ -18,6 +21,33 @@ import {
   type LocalHookDeps,
   type VersionChange
 } from './local-hook.ts'
+
+// When `hooks.before` runs in a handover that stops the app, unless `hooks.beforeWhen` says so. A copy
+// is inconsistent while the app runs, and a dump through the stopped app leaves an empty file.
+
+export interface HookMomentDeps {
+  readonly disk: Pick<Disk, 'read' | 'makeFolder' | 'writeDurable'>
+  readonly home: Pick<Home, 'path'>
+}
+
+const moments: readonly HookMoment[] = ['either', 'running', 'stopped']
+
+async function loadHookMoment(deps: HookMomentDeps): Promise<HookMoment> {
+  const bytes = await orNull(() => deps.disk.read(pathOf(deps)))
+  return moments.find((moment) => bytes !== null && moment === toText(bytes).trim()) ?? 'either'
+}
+
+/** A full disk must not keep the app down. */
+async function saveHookMoment(deps: HookMomentDeps, moment: HookMoment): Promise<void> {
+  await orNull(async () => {
+    await deps.disk.makeFolder(dirname(pathOf(deps)), 0o700)
+    await deps.disk.writeDurable(pathOf(deps), fromText(`${moment}\n`))
+  })
+}
+
+function pathOf({ home }: HookMomentDeps): string {
+  return join(home.path, 'daemon', 'hook-moment')
+}
 
 type OperatorHooksDeps = FinalHookDeps &
   HookMomentDeps & {

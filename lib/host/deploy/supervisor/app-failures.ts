@@ -8,7 +8,7 @@ import type { AppProcess } from './app-process.ts'
 import type { LauncherEvent } from '../../launcher/types.ts'
 import type { FailureInput, FailureRecorder } from '../diagnostics/failure-store.ts'
 import { fixedPortNote, listenersOf, listenNote } from '../diagnostics/listen-note.ts'
-import { readLogEnd } from '../diagnostics/log-end.ts'
+import { readLogEnd } from '../diagnostics/log-tail.ts'
 import type { Site } from '../spec/installation.ts'
 
 interface AppFailureDeps extends Site {

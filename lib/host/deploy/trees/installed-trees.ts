@@ -20,7 +20,7 @@ import { nullIfMissing } from '../../system/disk.ts'
 import type { VerifiedTree } from '../../workers/tree-messages.ts'
 import { stagedSuffix, type Home } from '../home/home.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
-import { walkState, type Owner } from '../home/walk.ts'
+import { moveWithJournal, walkState, whileWritable, type Owner } from '../home/walk.ts'
 import {
   compareTree,
   type IntactFiles,
@@ -28,7 +28,6 @@ import {
   type TreeChanges,
   type Baseline
 } from '../../system/compare-tree.ts'
-import { moveWithJournal, whileWritable } from '../home/tree-entries.ts'
 import { newRescuePath, removeEmptyFolders } from './rescue.ts'
 import {
   checkWritable,

@@ -1,24 +1,74 @@
-import { symlinkSync, constants, type Stats } from 'node:fs'
+import { constants, symlinkSync, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { persistTarget, persistFolder } from '../../../core/artifact/symlink-rules.ts'
-import { OtaError, orNull } from '../../../core/base/errors.ts'
-import type { Disk, Log } from '../../../core/base/ports.ts'
 import { hashFile } from '../../../core/artifact/scan.ts'
-import { equal } from '../../../core/base/bytes.ts'
-import { withSqliteFiles } from '../../../core/records/ota-json/state-sections.ts'
-import { onDisk, errnoOf } from '../../system/system-errors.ts'
-import { readOtaJson } from '../spec/runspec.ts'
-import type { Home } from '../home/home.ts'
-import { descriptorPath, isInAny, walkState, type Owner } from '../home/walk.ts'
-import type { InstalledTrees } from './installed-trees.ts'
-import { firstNonFolder, moveWithJournal, statOrNull, whileWritable } from '../home/tree-entries.ts'
-import { newRescuePath, removeEmptyFolders } from './rescue.ts'
-import { rescuedFolder } from '../../system/app-files.ts'
-import { isSqliteDatabase } from '../../system/sqlite.ts'
-import { withFile } from '../../system/files.ts'
 import { readWritable } from '../../../core/artifact/shipped-files.ts'
-import { pathsPersistedSince, type Declaration, type TreeOrigin } from './persist-history.ts'
+import { persistFolder, persistTarget } from '../../../core/artifact/symlink-rules.ts'
+import { equal, fromText, toText } from '../../../core/base/bytes.ts'
+import { orNull, OtaError } from '../../../core/base/errors.ts'
+import type { Disk, Log } from '../../../core/base/ports.ts'
+import * as json from '../../../core/records/json-format.ts'
+import { withSqliteFiles } from '../../../core/records/ota-json/state-sections.ts'
+import { compareOrder } from '../../../core/trust/state/release-order.ts'
+import { rescuedFolder } from '../../system/app-files.ts'
+import { withFile } from '../../system/files.ts'
+import { isSqliteDatabase } from '../../system/sqlite.ts'
+import { errnoOf, onDisk } from '../../system/system-errors.ts'
+import type { Home } from '../home/home.ts'
+import {
+  descriptorPath,
+  firstNonFolder,
+  isInAny,
+  moveWithJournal,
+  statOrNull,
+  walkState,
+  whileWritable,
+  type Owner
+} from '../home/walk.ts'
+import { readOtaJson } from '../spec/runspec.ts'
+import type { InstalledTrees } from './installed-trees.ts'
+import { newRescuePath, removeEmptyFolders } from './rescue.ts'
+
+const treeOrigin = json.struct({ channel: json.string, epoch: json.count, seq: json.count })
+/** By path, the newest tree that has listed it. */
+const historyFormat = json.record(treeOrigin)
+
+/** The release in which a tree was first published. A rollback has the origin of its target. */
+export type TreeOrigin = json.Infer<typeof treeOrigin>
+
+export interface Declaration {
+  readonly origin: TreeOrigin
+  readonly paths: readonly string[]
+}
+
+/** Records the declarations, and returns the paths that a tree newer than `current` has listed. */
+async function pathsPersistedSince(
+  disk: Disk,
+  home: string,
+  current: TreeOrigin,
+  declarations: readonly Declaration[]
+): Promise<readonly string[]> {
+  const file = join(home, 'daemon', 'persistent-paths.json')
+  const bytes = await disk.read(file)
+  const stored = bytes === null ? '{}' : toText(bytes)
+  const history = new Map(Object.entries(json.parseOr(historyFormat, stored, () => null) ?? {}))
+  for (const { origin, paths } of declarations) {
+    for (const path of paths) if (!isNewer(history.get(path), origin)) history.set(path, origin)
+  }
+  const text = json.stringify(historyFormat, Object.fromEntries(history))
+  if (text !== stored) {
+    // A full disk must not keep the app from starting. The next start records them again.
+    await orNull(async () => {
+      await disk.makeFolder(dirname(file), 0o700)
+      await disk.writeDurable(file, fromText(text))
+    })
+  }
+  return [...history.keys()].filter((path) => isNewer(history.get(path), current)).toSorted()
+}
+
+function isNewer(origin: TreeOrigin | undefined, other: TreeOrigin): boolean {
+  return origin?.channel === other.channel && compareOrder(origin, other) > 0
+}
 
 const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = constants
 

@@ -1,5 +1,9 @@
-import { destinationsMax, formatDestination, type Destination } from './destination.ts'
-import { destinationMatcher } from './declared-destinations.ts'
+import {
+  destinationMatcher,
+  destinationsMax,
+  formatDestination,
+  type Destination
+} from './destination.ts'
 
 /** The traffic that an egress monitor observed. */
 export type ObservedEgress =

@@ -12,8 +12,7 @@ import {
   type LimitsView,
   type ConfinementSupport
 } from './limits.ts'
-import type { AppUser, HomeMount } from './app-user.ts'
-import { behindWrappers, type Environment } from './app-environment.ts'
+import { behindWrappers, type AppUser, type Environment, type HomeMount } from './app-user.ts'
 import { isAccessible } from '../../system/files.ts'
 
 export interface UnprivilegedCommand {

@@ -1,11 +1,12 @@
 import { fromText, toHex, toText } from '../../../core/base/bytes.ts'
 import { memoize } from '../../../core/base/memoize.ts'
 import type { Disk, Log } from '../../../core/base/ports.ts'
-import { DAY } from '../../../core/base/units.ts'
+import { DAY, HOUR, MINUTE } from '../../../core/base/units.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
+import { checkpoint } from '../../../core/evidence/reports/checkpoints.ts'
+import { migrateAnalysis } from '../../../core/migrations/stored-json.ts'
 import { withPace } from '../../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
-import { migrateAnalysis } from '../../../core/migrations/stored-json.ts'
 import * as json from '../../../core/records/json-format.ts'
 import {
   asksAboutRegression,
@@ -13,30 +14,31 @@ import {
   isUndecided
 } from '../../../core/rollout/analysis/analysis.ts'
 import { baselineOf, samplesOf, type History } from '../../../core/rollout/analysis/baseline.ts'
+import { isMeasurable } from '../../../core/rollout/analysis/checks/requests/measuring.ts'
 import { compareRuns, type Comparison } from '../../../core/rollout/analysis/compare-runs.ts'
 import { emptyCanary, type Canary } from '../../../core/rollout/analysis/driver.ts'
+import { findingName } from '../../../core/rollout/analysis/finding.ts'
 import { canaryFormat } from '../../../core/rollout/analysis/format.ts'
-import { isMeasurable } from '../../../core/rollout/analysis/checks/requests/measuring.ts'
 import { addSamples, emptySample, type Sample } from '../../../core/rollout/analysis/sample.ts'
 import { Sketch } from '../../../core/rollout/gate/quantile-test.ts'
+import { intermittentProgress } from '../../../core/rollout/outcome/intermittent-progress.ts'
+import { outcomeOf, type FleetKnowledge } from '../../../core/rollout/outcome/outcome.ts'
 import {
   analysisSettings,
   type AnalysisSettings
 } from '../../../core/rollout/plan/analysis-settings.ts'
 import { defaultPolicy } from '../../../core/rollout/plan/defaults.ts'
-import { checkpoint } from '../../../core/evidence/reports/checkpoints.ts'
 import { errorsMetric, metricsOf } from '../../../core/rollout/plan/gate-extensions.ts'
 import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
-import { outcomeOf, type FleetKnowledge } from '../../../core/rollout/outcome/outcome.ts'
-import { channelReleases } from '../../../core/rollout/state/release-facts.ts'
-import { widenedToAllMs } from '../../../core/trust/queries/release-permission.ts'
 import { precedentOf } from '../../../core/rollout/progress/pace.ts'
 import type { Decision } from '../../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../../core/rollout/state/input.ts'
+import { channelReleases } from '../../../core/rollout/state/release-facts.ts'
+import { widenedToAllMs } from '../../../core/trust/queries/release-permission.ts'
 import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { admittedReleases } from '../../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
-import { fromZ32 } from '../../../core/trust/z32.ts'
+import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import {
   countEnrolments,
   measuredSinceMs,
@@ -50,9 +52,39 @@ import {
   type ReleaseWindow,
   type Versions
 } from './canary.ts'
-import { trialResult } from './trial-result.ts'
 import { defaultWindowMs, type MetricWindow } from './window.ts'
-import { findingName } from '../../../core/rollout/analysis/finding.ts'
+
+/** A run that has lasted this long counts like one that has ended well. */
+const provenMs = 5 * MINUTE
+/** The first stage waits this long for enough readings: three runs of a program that runs twice a day. */
+const readingsWaitMs = 20 * HOUR
+
+/** What this installation can say about its confirmed version, under an intermittent plan. */
+function trialResult(
+  input: DecideInput,
+  { running, sinceMs, hasRun, streak }: Versions,
+  { result, finding }: Comparison
+): NonNullable<DecideInput['node']['analysis']> {
+  const release = fromZ32(running)
+  const hasCrashed = (streak?.crashes ?? 0) > 0 && streak?.isUnexplained !== true
+  if (hasCrashed || finding !== null) {
+    const hold =
+      finding && !hasCrashed ? `${findingName(finding)} is worse` : 'the program has crashed'
+    return { release, state: 'not-measured', hold }
+  }
+  const facts = channelReleases(input.trustState, input.self.channel).find(
+    ({ id }) => toZ32(id) === running
+  )
+  const isFirstStage = facts === undefined || intermittentProgress(input, facts).stage.step === 1
+  const ageMs = input.nowMs - (sinceMs ?? input.nowMs)
+  // Even a hotfix does not pass while every run of it has ended badly, and none has stayed up since.
+  if (hasRun !== true && streak !== undefined && input.self.shortLived === true)
+    return { release, state: 'measuring', isFailing: true, isFirstNode: true }
+  const hasWorked = hasRun === true || ageMs >= provenMs
+  const lacksReadings = result === 'few' && ageMs < readingsWaitMs
+  if (isFirstStage && (!hasWorked || lacksReadings)) return { release, state: 'measuring' }
+  return { release, state: result === 'fine' ? 'passed' : 'not-measured' }
+}
 
 /** A later rise is more likely to have another cause. */
 const comparedMs = 7 * DAY

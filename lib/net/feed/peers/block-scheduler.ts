@@ -6,8 +6,7 @@ import { fetchPeersMax } from '../../../core/base/limits.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { KIB, MIB, SECOND } from '../../../core/base/units.ts'
 import { inBackground } from '../../../core/base/resource.ts'
-import { ReplicatorAdapter } from './replicator-adapter.ts'
-import { HaveBatcher } from './have-batcher.ts'
+import { HaveBatcher, ReplicatorAdapter } from './replicator-adapter.ts'
 
 /** Limits per peer. */
 const maxInflightBytes = 2 * MIB

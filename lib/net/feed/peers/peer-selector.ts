@@ -5,8 +5,7 @@ import type { Code } from '../../../core/base/error-codes.ts'
 import { fetchPeersMax } from '../../../core/base/limits.ts'
 import type { Clock, Random, Log } from '../../../core/base/ports.ts'
 import { KIB, MINUTE, SECOND } from '../../../core/base/units.ts'
-import { isStoreCorrupt } from '../store-corruption.ts'
-import { isStoreFull, translateStoreError } from '../store-errors.ts'
+import { isStoreCorrupt, isStoreFull, translateStoreError } from '../store-errors.ts'
 import { RateMeter } from './rate-meter.ts'
 
 /** A download starts with one peer per `bytesPerPeer` missing, but at least this many. */

@@ -3,8 +3,11 @@ import { backoffMs } from '../../../core/base/backoff.ts'
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
-import { encodeAddresses, type Addresses } from '../../../core/records/frames/addresses.ts'
-import { exchangeMax } from '../../../core/records/frames/connection.ts'
+import {
+  encodeAddresses,
+  exchangeMax,
+  type Addresses
+} from '../../../core/records/frames/connection.ts'
 import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
 import { HELLO_FEATURE } from '../../../core/records/frames/hello.ts'
 import { sampleItems, evictOldest } from '../../../core/base/collections.ts'

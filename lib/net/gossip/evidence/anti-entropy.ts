@@ -14,7 +14,7 @@ import {
   type Buckets,
   type Ids,
   type Sum
-} from '../../../core/records/frames/anti-entropy.ts'
+} from '../../../core/records/frames/evidence.ts'
 import { TokenBucket } from '../../../core/base/token-bucket.ts'
 import { TimerGroup } from '../timer-group.ts'
 import { storesEvidence, type Peer } from '../peer.ts'

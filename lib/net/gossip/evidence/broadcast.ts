@@ -22,8 +22,7 @@ import { storesEvidence, type Peer } from '../peer.ts'
 import { samplePeers, evictOldest } from '../../../core/base/collections.ts'
 import type { GossipContext } from '../context.ts'
 import { hidesLabels, membershipPrefix } from '../membership-proof.ts'
-import { FANOUT } from './fanout.ts'
-import { WantList } from './want-list.ts'
+import { FANOUT, WantList } from './want-list.ts'
 
 const { eagerPush, eagerHave, lazyHave, ownPush, flushMs, gatherMs } = FANOUT
 /** Each id is served at most twice per connection. */

@@ -1,14 +1,36 @@
 import { fromHex, type Bytes } from '../../../core/base/bytes.ts'
+import { evictOldest } from '../../../core/base/collections.ts'
+import { TokenBucket } from '../../../core/base/token-bucket.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { encodeWant, haveMax } from '../../../core/records/frames/evidence.ts'
 import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
 import { isSameSet, setKey, type SetRef } from '../../../core/records/frames/set-ref.ts'
-import { TokenBucket } from '../../../core/base/token-bucket.ts'
-import { FANOUT } from './fanout.ts'
-import { TimerGroup } from '../timer-group.ts'
-import type { Peer } from '../peer.ts'
-import { evictOldest } from '../../../core/base/collections.ts'
 import type { GossipContext } from '../context.ts'
+import type { Peer } from '../peer.ts'
+import { TimerGroup } from '../timer-group.ts'
+
+/**
+ * Broadcast parameters. In simulations of 10,000 to a million nodes (`npm run bench -- scale`), five
+ * pushes and six announcements reach all but a few nodes in ten thousand. Anti-entropy covers the
+ * rest.
+ */
+export const FANOUT = {
+  /** Eager items are pushed to `eagerPush` peers and announced to `eagerHave` more. */
+  eagerPush: 5,
+  eagerHave: 6,
+  /** Lazy items are only announced. */
+  lazyHave: 8,
+  /** Number of peers to which the author pushes an item. */
+  ownPush: 8,
+  /** Batching delay for announcements. */
+  flushMs: SECOND,
+  /** Batching delay for pushes. */
+  gatherMs: 5,
+  /** Delay between a reply and the request to the next peer. */
+  askEveryMs: 25,
+  /** How long an unanswered request delays the next one. */
+  replyMs: SECOND / 2
+} as const
 
 const { askEveryMs, replyMs } = FANOUT
 /** Delay before an unanswered request is retried. */

@@ -1,10 +1,18 @@
 import { SECOND } from '../../../core/base/units.ts'
-import { HELLO_FEATURE, HELLO_ROLE, type Hello } from '../../../core/records/frames/hello.ts'
-import { wireVersions } from '../../../core/records/frames/version-exchange.ts'
+import { wireVersions } from '../../../core/records/frames/connection.ts'
+import {
+  HELLO_FEATURE,
+  HELLO_ROLE,
+  type Hello,
+  type Running
+} from '../../../core/records/frames/hello.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { compareOrder } from '../../../core/trust/state/release-order.ts'
-import { learnsAddresses, type GossipOptions } from '../options.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { GossipContext } from '../context.ts'
 import { offersProof } from '../membership-proof.ts'
+import { learnsAddresses, type GossipOptions } from '../options.ts'
 import { newestBeacon } from '../search/newest-beacon.ts'
 
 /** Builds the HELLO that this node sends when a channel opens. */
@@ -57,4 +65,15 @@ function isBehindFleet({ running, newest }: GossipOptions): boolean {
   const local = running?.() ?? null
   const completed = local === null ? null : (newest?.(local.channel) ?? null)
   return local !== null && completed !== null && compareOrder(local, completed) < 0
+}
+
+/** Describes a release, given by its z-base-32 id, for peers. Null if absent or unknown. */
+export function describeRunningRelease(
+  trustState: TrustState,
+  release: string | null
+): Running | null {
+  const statement = release === null ? null : findStoredRelease(trustState, fromZ32(release))
+  if (statement === null) return null
+  const { channel, epoch, seq } = statement.body
+  return { channel, epoch, seq }
 }

@@ -1,15 +1,19 @@
-/** Verifies an installed version's files against the signed releases. */
+/**
+ * Verifies a release's files against its signed statement: those in a bundle or mirror, and those of an
+ * installed version.
+ */
 import { encodeManifest, treeDigest } from '../../../core/artifact/manifest.ts'
 import { scanTree } from '../../../core/artifact/scan.ts'
+import { withShippedFiles } from '../../../core/artifact/shipped-files.ts'
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
-import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import type { Artifact, CoreRef } from '../../../core/records/authority/release.ts'
+import { storedReleases } from '../../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 import { idInName } from './read-records.ts'
-import { storedReleases } from '../../../core/trust/state/derive-state.ts'
-import { withShippedFiles } from '../../../core/artifact/shipped-files.ts'
 
 /** A folder's tree digest and the releases that match it. */
 export interface VerifiedFolder {
@@ -57,4 +61,31 @@ function mismatch(digest: Bytes, expected: string): OtaError {
   return new OtaError('HASH_MISMATCH', text, {
     hint: 'list the known releases with: ota-node trust'
   })
+}
+
+/** A release artifact whose complete tree is in a bundle or mirror. */
+export interface IncludedArtifact {
+  readonly release: Bytes
+  readonly label: string
+  readonly platform: string
+  /** Stored size of the tree, plus its patches if included. */
+  readonly bytes: number
+  readonly hasPatches: boolean
+}
+
+/** Lists the artifacts of admitted releases that can be installed from `cores`. */
+export function findIncludedArtifacts(
+  trustState: TrustState | null,
+  cores: readonly CoreRef[]
+): readonly IncludedArtifact[] {
+  const has = (item: CoreRef | null): item is CoreRef =>
+    item !== null && cores.some(({ key }) => equal(key, item.key))
+  const describe = ({ tree, patch, platform }: Artifact) => {
+    if (!has(tree)) return []
+    const hasPatches = has(patch)
+    return [{ platform, hasPatches, bytes: tree.bytes + (hasPatches ? patch.bytes : 0) }]
+  }
+  return (trustState?.releases ?? []).flatMap(({ id, body }) =>
+    body.artifacts.flatMap(describe).map((item) => ({ release: id, label: body.label, ...item }))
+  )
 }

@@ -1,7 +1,7 @@
 import { h, type ComponentChild } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Problem } from '../../../core/problems/types.ts'
-import type { RunningProcess } from '../../../core/records/running-processes.ts'
+import type { RunningProcess } from '../../../core/records/process-status.ts'
 import type { FleetSnapshot, NodeRow } from '../../fleet/types.ts'
 import { badge, card, el, placeholder, table, toneOf, tones } from './elements.ts'
 import { formatAge, formatCount } from './format.ts'

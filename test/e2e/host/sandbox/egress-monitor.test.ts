@@ -3,9 +3,11 @@ import { createServer, type Server } from 'node:net'
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { formatDestination } from '../../../../lib/host/sandbox/egress/destination.ts'
-import { encodeDnsAnswer, parseDnsQuery } from '../../../../lib/host/sandbox/egress/dns.ts'
-import { destinationMatcher } from '../../../../lib/host/sandbox/egress/declared-destinations.ts'
+import {
+  destinationMatcher,
+  formatDestination
+} from '../../../../lib/host/sandbox/egress/destination.ts'
+import { encodeDnsAnswer, parseDnsQuery } from '../../../../lib/host/sandbox/egress/resolver.ts'
 import { countUnroutedPackets, loadSyscalls } from '../../../../lib/host/sandbox/egress/monitor.ts'
 import { readPacket } from '../../../../lib/host/sandbox/egress/packet.ts'
 import { listeningSockets } from '../../../../lib/host/sandbox/egress/unix-sockets.ts'

@@ -8,7 +8,7 @@ import test, { type TestContext } from 'brittle'
 import { MIB } from '../../../../lib/core/base/units.ts'
 import { containerObstacle } from '../../../../lib/host/container/check.ts'
 import { execInContainer, runInContainer } from '../../../../lib/host/container/command.ts'
-import { containerCommand } from '../../../../lib/host/container/starter-command.ts'
+import { containerCommand } from '../../../../lib/host/container/helper.ts'
 import {
   bundleFolder,
   containerId,

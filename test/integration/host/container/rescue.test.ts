@@ -10,7 +10,7 @@ import {
   rescueFiles,
   unkeptFiles
 } from '../../../../lib/host/container/rescue.ts'
-import { checkRoomForVolumes } from '../../../../lib/host/container/volume-room.ts'
+import { checkRoomForVolumes } from '../../../../lib/host/container/volumes.ts'
 import { base, openNode, sh } from '../../../support/host/container-node.ts'
 import { cannotRunContainers as skip } from '../../../support/host/image-tree.ts'
 import { writeFiles } from '../../../support/host/images/layout.ts'

@@ -5,7 +5,7 @@ import test, { type TestContext } from 'brittle'
 import { FileTimes } from '../../../../lib/host/deploy/home/file-times.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import type { Pointer } from '../../../../lib/core/records/current-pointer.ts'
-import { updateLink } from '../../../../lib/library/updater/current-link.ts'
+import { updateLink } from '../../../../lib/library/updater/real-io.ts'
 import { dataId, DataNode } from '../../../support/host/data-node.ts'
 import { until } from '../../../support/wait.ts'
 

@@ -12,14 +12,13 @@ import {
   hostAddress,
   nameServerAddress,
   proxyAddress
-} from '../../../../lib/core/base/container-addresses.ts'
+} from '../../../../lib/core/base/addresses.ts'
 import { DirectDialDht } from '../../../../lib/net/gossip/discovery/dht-node.ts'
 import { NetworkNamespace } from '../../../../lib/host/launcher/network-namespace.ts'
-import { encodeDnsAnswer, parseDnsQuery } from '../../../../lib/host/sandbox/egress/dns.ts'
+import { encodeDnsAnswer, parseDnsQuery } from '../../../../lib/host/sandbox/egress/resolver.ts'
 import { listPids, readProc } from '../../../../lib/host/system/proc.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'
-import type { LauncherRig } from '../../../support/host/launcher-rig.ts'
-import { openRig } from '../../../support/host/launcher-rig.ts'
+import { openRig, type LauncherRig } from '../../../support/host/launcher-rig.ts'
 import { enterOwnNetwork } from '../../../support/own-network.ts'
 import { until } from '../../../support/wait.ts'
 

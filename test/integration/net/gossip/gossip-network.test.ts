@@ -25,7 +25,7 @@ import {
 } from '../../../support/net/test-network.ts'
 import { reservePort } from '../../../support/ports.ts'
 import { waitFor } from '../../../support/wait.ts'
-import { newestKept } from '../../../../lib/core/evidence/membership/departures.ts'
+import { newestKept } from '../../../../lib/core/evidence/membership/membership-store.ts'
 import { HOUR } from '../../../../lib/core/base/units.ts'
 
 const steadyMs = (): number => realClock().steadyMs()

@@ -8,7 +8,7 @@ import { withRouteAliases } from '../../../../lib/net/gossip/status/route-names.
 import { privacyExtension } from '../../../../lib/core/records/authority/privacy.ts'
 import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
 import { encodeHello, HELLO_FEATURE } from '../../../../lib/core/records/frames/hello.ts'
-import { signerFrame } from '../../../../lib/core/records/frames/signer.ts'
+import { signerFrame } from '../../../../lib/core/records/frames/connection.ts'
 import { statusWantFrame } from '../../../../lib/core/records/frames/status.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
 import { boxPairOf } from '../../../../lib/core/trust/private/box.ts'

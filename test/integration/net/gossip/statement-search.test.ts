@@ -20,7 +20,7 @@ import {
 import { encodeHello, HELLO_ROLE } from '../../../../lib/core/records/frames/hello.ts'
 import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
 import { BYE } from '../../../../lib/core/records/frames/connection.ts'
-import { decodeBuckets } from '../../../../lib/core/records/frames/anti-entropy.ts'
+import { decodeBuckets } from '../../../../lib/core/records/frames/evidence.ts'
 import { waitFor } from '../../../support/wait.ts'
 
 /** Shortens each five-minute step to 300 ms. */

@@ -4,11 +4,13 @@ import { fromText, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { DAY } from '../../../../lib/core/base/units.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
-import { inServiceExtension } from '../../../../lib/core/records/authority/in-service-extension.ts'
+import {
+  inServiceExtension,
+  requirementsExtension
+} from '../../../../lib/core/records/authority/release-extensions.ts'
 import { withImmediate } from '../../../../lib/core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import type { Release } from '../../../../lib/core/records/authority/release.ts'
-import { requirementsExtension } from '../../../../lib/core/records/authority/requirements-extension.ts'
 import type { Requirements } from '../../../../lib/core/records/ota-json/requirements.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import { outcomesToName } from '../../../../lib/core/rollout/outcome/in-service.ts'

@@ -6,7 +6,7 @@
  * Second starts, runs as root and pauses fail no good release. A pause has no traffic, except
  * at the start after a crash, and a skipped release starts only if it is required.
  */
-import { cached } from '../../../../lib/core/base/once.ts'
+import { cached } from '../../../../lib/core/base/memoize.ts'
 import { DAY, HOUR } from '../../../../lib/core/base/units.ts'
 import { isLowerVersion } from '../../../../lib/core/base/version-order.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'

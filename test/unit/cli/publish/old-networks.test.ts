@@ -10,7 +10,7 @@ import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { readInvite } from '../../../../lib/publisher/drafts/invite.ts'
-import { draftRenewal } from '../../../../lib/publisher/drafts/trust-renewal.ts'
+import { draftRenewal } from '../../../../lib/publisher/drafts/draft-trust.ts'
 import { withoutDeparted } from '../../../../lib/publisher/members/known-nodes.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'

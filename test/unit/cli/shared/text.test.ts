@@ -3,7 +3,12 @@ import test from 'brittle'
 import type { Bytes } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { formatSize } from '../../../../lib/core/base/units.ts'
-import { pluralize, escapeText, formatTable } from '../../../../lib/core/base/format-text.ts'
+import {
+  escapeText,
+  formatTable,
+  pluralize,
+  suggest
+} from '../../../../lib/core/base/format-text.ts'
 import { findByIdPrefix } from '../../../../lib/core/trust/find-by-id-prefix.ts'
 import {
   formatDuration,
@@ -13,7 +18,6 @@ import {
   parseShare,
   parseSize
 } from '../../../../lib/core/base/quantities.ts'
-import { suggest } from '../../../../lib/core/base/suggest.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 
 function usageError(fn: () => unknown): string {

@@ -3,7 +3,7 @@
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
-import { newestKept } from '../../../../lib/core/evidence/membership/departures.ts'
+import { newestKept } from '../../../../lib/core/evidence/membership/membership-store.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
 import { censusInterval } from '../../../../lib/core/evidence/census/census-set.ts'
 import type { PoolMember } from '../../../../lib/core/evidence/membership/pool-member.ts'

@@ -2,8 +2,13 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { describeGround, grounds } from '../../../../lib/core/grounds/grounds.ts'
-import { findGround, type Install, type WayBack } from '../../../../lib/core/grounds/switch-rule.ts'
+import {
+  describeGround,
+  findGround,
+  grounds,
+  type Install,
+  type WayBack
+} from '../../../../lib/core/grounds/switch-rule.ts'
 import { repoRoot } from '../../../support/paths.ts'
 
 function combinations<T>(choices: { readonly [K in keyof T]-?: readonly T[K][] }): T[] {

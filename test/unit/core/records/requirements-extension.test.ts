@@ -3,7 +3,7 @@ import { toHex } from '../../../../lib/core/base/bytes.ts'
 import {
   requirementsExtension,
   requirementsOf
-} from '../../../../lib/core/records/authority/requirements-extension.ts'
+} from '../../../../lib/core/records/authority/release-extensions.ts'
 
 const requires = { os: ['linux'], arch: ['arm64', 'x64'], node: '20', installer: '1.2.0' }
 /** As spec/formats.md describes it: a count before each list, and a length before each text. */

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { inServiceExtension } from '../../../../lib/core/records/authority/in-service-extension.ts'
+import { inServiceExtension } from '../../../../lib/core/records/authority/release-extensions.ts'
 import { decide } from '../../../../lib/core/rollout/decide/decide.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'

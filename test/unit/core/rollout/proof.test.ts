@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
-import { inServiceExtension } from '../../../../lib/core/records/authority/in-service-extension.ts'
+import { inServiceExtension } from '../../../../lib/core/records/authority/release-extensions.ts'
 import { withImmediate } from '../../../../lib/core/records/authority/pace-extension.ts'
 import { releaseInService } from '../../../../lib/core/rollout/outcome/in-service.ts'
 import { findProof } from '../../../../lib/core/rollout/outcome/proof.ts'

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { keepInvites } from '../../../../lib/publisher/drafts/trust-rotation.ts'
-import { withRotatedKeys } from '../../../../lib/core/records/authority/kept-invites.ts'
+import { withRotatedKeys } from '../../../../lib/core/records/authority/trust-extensions.ts'
 import { withIssueVersions } from '../../../../lib/core/records/authority/key-record.ts'
 import { revokedClaimsExtension } from '../../../../lib/core/records/authority/revoked-claims.ts'
 import { decodeTrust, encodeTrust } from '../../../../lib/core/records/authority/trust.ts'

@@ -25,9 +25,8 @@ import {
   encodeSlotKeys,
   treeSeedOf
 } from '../../../../lib/core/trust/private/key-tree.ts'
-import { deriveReaderPair } from '../../../../lib/core/trust/private/readers.ts'
+import { deriveReaderPair, openSealed } from '../../../../lib/core/trust/private/readers.ts'
 import { openGroupSecrets, sealRecord } from '../../../../lib/core/trust/private/record-boxes.ts'
-import { openSealed } from '../../../../lib/core/trust/private/signer-box.ts'
 import { inviteFile } from '../../../support/core/private-network.ts'
 import type { CoreRef } from '../../../../lib/core/records/authority/release.ts'
 

@@ -10,7 +10,7 @@ import { emptyTrustState, isTrustExpired } from '../../../../lib/core/trust/stat
 import { verifyMembership } from '../../../../lib/core/trust/membership.ts'
 import { SlotRegistry } from '../../../../lib/core/trust/slot-registry.ts'
 import { permission } from '../../../../lib/core/trust/queries/release-permission.ts'
-import { signedDateMs } from '../../../../lib/core/trust/queries/signed-date.ts'
+import { signedDateMs } from '../../../../lib/core/trust/queries/trust-dates.ts'
 import { bareNode, nodeOf, verdictText } from '../../../support/core/authority.ts'
 import {
   foundNetwork,

@@ -3,8 +3,11 @@ import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
-import { checkDht } from '../../../../lib/daemon/doctor/dht-check.ts'
-import { diagnoseNetwork, type NetworkFacts } from '../../../../lib/daemon/doctor/network-checks.ts'
+import {
+  checkDht,
+  diagnoseNetwork,
+  type NetworkFacts
+} from '../../../../lib/daemon/doctor/network-checks.ts'
 import { readConfig } from '../../../../lib/host/config/read-config.ts'
 import type { NodeStatus } from '../../../../lib/daemon/status/node-status.ts'
 import { VERSION } from '../../../../lib/core/base/package-version.ts'

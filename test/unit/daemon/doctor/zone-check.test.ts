@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { checkZoneData } from '../../../../lib/daemon/doctor/zone-check.ts'
+import { checkZoneData } from '../../../../lib/daemon/doctor/machine-checks.ts'
 import { disk, writeTree } from '../../../support/core/artifact/trees.ts'
 
 test("doctor warns only of zone data that is older than the system's", async (t) => {

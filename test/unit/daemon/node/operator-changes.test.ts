@@ -4,7 +4,7 @@ import { formatPlainStatus } from '../../../../lib/cli/node/views/plain-status.t
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import type { Release } from '../../../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
-import { inServiceExtension } from '../../../../lib/core/records/authority/in-service-extension.ts'
+import { inServiceExtension } from '../../../../lib/core/records/authority/release-extensions.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import type { NodeOptions } from '../../../../lib/daemon/node/dependencies.ts'

@@ -5,7 +5,7 @@ import { partsFault, withOtherCopyFirst } from '../../../../lib/core/problems/ma
 import type { Subject } from '../../../../lib/core/problems/remedies.ts'
 import type { Problem } from '../../../../lib/core/problems/types.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { withProbeDoubt } from '../../../../lib/daemon/node/probe-doubt.ts'
+import { withProbeDoubt } from '../../../../lib/daemon/node/decision-input.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 import { decodeResult } from '../../../../lib/core/evidence/reports/result.ts'
 

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { HOUR } from '../../../../lib/core/base/units.ts'
 import type { Command } from '../../../../lib/core/cutover/commands.ts'
-import { alarmCode, decisionEvents } from '../../../../lib/daemon/node/rollout-events.ts'
+import { alarmCode, decisionEvents } from '../../../../lib/daemon/node/event-publisher.ts'
 import type { Decision } from '../../../../lib/core/rollout/state/decision.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'

@@ -6,7 +6,7 @@ import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import {
   ChannelServers,
   type OwnMembership
-} from '../../../../lib/daemon/processes/channel-servers.ts'
+} from '../../../../lib/daemon/processes/open-coordinator.ts'
 import { ProcessCoordinator } from '../../../../lib/daemon/processes/process-coordinator.ts'
 
 const tickMs = 2 * SECOND

@@ -1,9 +1,9 @@
 // The decisions before a container starts: who may ask for it, its user and its first process.
 import test from 'brittle'
-import { appVariables, containerCommand } from '../../../../lib/host/container/starter-command.ts'
+import { appVariables, containerCommand } from '../../../../lib/host/container/helper.ts'
 import { withInit } from '../../../../lib/host/container/bundle.ts'
 import { signalNumber } from '../../../../lib/host/container/signals.ts'
-import { resolveUser } from '../../../../lib/host/container/user.ts'
+import { resolveUser } from '../../../../lib/host/container/image-root.ts'
 import { decodeAppFile, encodeAppFile } from '../../../../lib/host/launcher/app-file.ts'
 import { containerViolation } from '../../../../lib/host/sandbox/privileges/launcher-policy.ts'
 import { noLimits } from '../../../../lib/host/sandbox/privileges/limits.ts'

@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
-import { readLastError } from '../../../../lib/host/deploy/diagnostics/log-end.ts'
+import { readLastError } from '../../../../lib/host/deploy/diagnostics/log-tail.ts'
 
 async function lastError(printed: readonly string[]): Promise<readonly string[] | undefined> {
   const log = fromText(

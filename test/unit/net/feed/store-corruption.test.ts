@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { isStoreCorrupt } from '../../../../lib/net/feed/store-corruption.ts'
+import { isStoreCorrupt } from '../../../../lib/net/feed/store-errors.ts'
 
 const wrapped = (text: string) => new Error('Batch was not applied', { cause: new Error(text) })
 

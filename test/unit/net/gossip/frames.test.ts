@@ -4,10 +4,9 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { decodeAuthIds, decodeAuthWant } from '../../../../lib/core/records/frames/authority.ts'
-import { decodePush, decodeWant } from '../../../../lib/core/records/frames/evidence.ts'
+import { decodePush, decodeSums, decodeWant } from '../../../../lib/core/records/frames/evidence.ts'
 import { decodeExchange } from '../../../../lib/core/records/frames/connection.ts'
 import { fromSetKey, setKey } from '../../../../lib/core/records/frames/set-ref.ts'
-import { decodeSums } from '../../../../lib/core/records/frames/anti-entropy.ts'
 
 import { samples, set } from '../../../support/net/frame-vectors.ts'
 

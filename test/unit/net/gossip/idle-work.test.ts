@@ -4,7 +4,7 @@ import { alloc, fromHex, toHex, type Bytes } from '../../../../lib/core/base/byt
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { scaleInterval, type GossipContext } from '../../../../lib/net/gossip/context.ts'
-import { KeepAlive } from '../../../../lib/net/gossip/discovery/keep-alive.ts'
+import { KeepAlive } from '../../../../lib/net/gossip/discovery/dht-node.ts'
 import { Broadcast } from '../../../../lib/net/gossip/evidence/broadcast.ts'
 import type { Peer } from '../../../../lib/net/gossip/peer.ts'
 import { TimerGroup } from '../../../../lib/net/gossip/timer-group.ts'

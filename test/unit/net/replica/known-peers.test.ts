@@ -3,7 +3,7 @@ import test from 'brittle'
 import { alloc, fromText, toText } from '../../../../lib/core/base/bytes.ts'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
 import type { Log } from '../../../../lib/core/base/ports.ts'
-import { openPeerCache } from '../../../../lib/net/replica/peer-cache.ts'
+import { openPeerCache } from '../../../../lib/net/replica/network.ts'
 import { MemoryDisk } from '../../../support/core/memory-disk.ts'
 
 const path = 'daemon/peers'

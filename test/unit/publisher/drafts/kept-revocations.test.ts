@@ -1,7 +1,7 @@
 /** What a trust lists of a removed key's revocations, and the revokes that repeat them. */
 import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
-import { withKeptRevocations } from '../../../../lib/core/records/authority/kept-revocations.ts'
+import { withKeptRevocations } from '../../../../lib/core/records/authority/trust-extensions.ts'
 import type { Revoke } from '../../../../lib/core/records/authority/revoke.ts'
 import { revokedClaimsExtension } from '../../../../lib/core/records/authority/revoked-claims.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'

@@ -11,7 +11,7 @@ import {
   decodeStatusReport,
   encodeStatusReport
 } from '../../../../lib/core/records/status-report.ts'
-import { findServices } from '../../../../lib/publisher/members/find-services.ts'
+import { findServices } from '../../../../lib/publisher/members/find-node.ts'
 import { LogMerger } from '../../../../lib/publisher/remote/log-merger.ts'
 import { makeFleet, makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'

@@ -8,8 +8,14 @@ import {
   type LineError,
   type QuotedValue
 } from '../../../../host/config/env-file.ts'
-import { refusal, useJson, type Imported, type ImportedVariable } from './imported.ts'
-import { isSecretName, placeholderWarning } from './placeholders.ts'
+import {
+  isSecretName,
+  placeholderWarning,
+  refusal,
+  useJson,
+  type Imported,
+  type ImportedVariable
+} from './imported.ts'
 
 const vercelHeader = /^\s*(?:[#;].*\n\s*)*# Created by Vercel CLI/
 /** Dokku's format `docker-args` has this before each assignment. */

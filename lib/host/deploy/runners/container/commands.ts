@@ -17,7 +17,7 @@ import { expandPaths, settingsOf } from './container-spec.ts'
 import { NetworkNamespace } from '../../../launcher/network-namespace.ts'
 import { noop } from '../../../../core/base/noop.ts'
 import { isWithin } from '../../../../core/records/build-recipe.ts'
-import { containerPaths } from '../../../../core/records/image/container-paths.ts'
+import { containerPaths } from '../../../../core/records/image/types.ts'
 
 export function containerOrder(app: Installation, order: SpawnOrder): SpawnOrder {
   const { env: _, ports, ...container } = settingsOf(app.spec)

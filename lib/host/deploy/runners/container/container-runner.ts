@@ -1,50 +1,87 @@
-import { join } from 'node:path'
 import * as fs from 'node:fs/promises'
-import { isImageRelease } from '../../../../core/records/ota-json/image-section.ts'
-import type { Clock } from '../../../../core/base/ports.ts'
-import type { Argv } from '../../../../core/records/ota-json/types.ts'
+import { join } from 'node:path'
+import { orNull } from '../../../../core/base/errors.ts'
 import { diskMarginBytes } from '../../../../core/base/limits.ts'
+import type { Clock } from '../../../../core/base/ports.ts'
 import { MIB } from '../../../../core/base/units.ts'
+import { containerPaths, volumesFolder } from '../../../../core/records/image/types.ts'
 import * as json from '../../../../core/records/json-format.ts'
+import { isImageRelease } from '../../../../core/records/ota-json/image-section.ts'
+import type { Argv } from '../../../../core/records/ota-json/types.ts'
 import { enforceable, limitsWarning } from '../../../container/cgroups.ts'
-import { missingForContainers } from '../../../container/check.ts'
+import {
+  containerObstacle,
+  missingForContainers,
+  missingProgram,
+  type ContainerObstacle
+} from '../../../container/check.ts'
+import { containerCommand } from '../../../container/helper.ts'
 import { layersFolder, type BindMount, type ContainerJob } from '../../../container/job.ts'
 import { useLayer } from '../../../container/layer.ts'
+import { deniedToContainer } from '../../../container/permissions.ts'
 import { removeAbandoned } from '../../../container/remove.ts'
 import { removeDeep, unkeptFiles } from '../../../container/rescue.ts'
 import { installedRuntime } from '../../../container/runtime.ts'
-import { checkRoomForVolumes } from '../../../container/volume-room.ts'
-import { onDisk } from '../../../system/system-errors.ts'
-import { containerCommand } from '../../../container/starter-command.ts'
+import { checkRoomForVolumes } from '../../../container/volumes.ts'
+import { NetworkNamespace } from '../../../launcher/network-namespace.ts'
 import type { Jail } from '../../../sandbox/jail/jail.ts'
 import { nullIfMissing } from '../../../system/disk.ts'
 import { runBounded, type CommandResult, type RunBounds } from '../../../system/run-bounded.ts'
-import { deniedToContainer } from '../../../container/permissions.ts'
+import { onDisk } from '../../../system/system-errors.ts'
+import { finding, type Finding } from '../../diagnostics/finding.ts'
+import type { HostFault, Requirement } from '../../requirements/requirement.ts'
+import { hintOf, listenSuspects, type Symptoms } from '../../requirements/suspects.ts'
 import type { Runner } from '../../runner/runner.ts'
-import type { Installation, Site } from '../../spec/installation.ts'
 import type { SnapshotHookJob } from '../../shadow/options.ts'
+import type { Installation, Site } from '../../spec/installation.ts'
+import type { RunSpec } from '../../spec/runspec-format.ts'
 import {
   hookLimits,
   superviseHook,
   type HookJob,
   type HookOutcome
 } from '../../state/jailed-hook.ts'
-import type { Requirement } from '../../requirements/requirement.ts'
-import { hintOf, listenSuspects, type Symptoms } from '../../requirements/suspects.ts'
-import { finding, type Finding } from '../../diagnostics/finding.ts'
-import type { RunSpec } from '../../spec/runspec-format.ts'
-import {
-  checkNetwork,
-  missingForNetwork,
-  checkContainer,
-  checkIsolation
-} from './check-container.ts'
-import { containerOrder, execInApp, firstProcess, runOnItsOwn, containerJob } from './commands.ts'
-import { createContainerSpec, runnerName, settingsOf, isolationFormat } from './container-spec.ts'
-import { runContainerShadow } from './shadow.ts'
+import { containerJob, containerOrder, execInApp, firstProcess, runOnItsOwn } from './commands.ts'
+import { createContainerSpec, isolationFormat, runnerName, settingsOf } from './container-spec.ts'
 import { isolated, removeIsolated } from './isolated.ts'
-import { orNull } from '../../../../core/base/errors.ts'
-import { containerPaths, volumesFolder } from '../../../../core/records/image/container-paths.ts'
+import { runContainerShadow } from './shadow.ts'
+
+type Fault = Omit<HostFault, 'requirement'>
+
+/** `subject` is that of `containerObstacle`. */
+async function checkContainer(home: string, subject: string): Promise<Fault | null> {
+  const obstacle = await containerObstacle(home, subject)
+  return obstacle && { reason: 'runtime', ...obstacle }
+}
+
+/** `subject` is the container's isolation, as JSON. */
+export function checkIsolation(subject: string, home: string): Fault | null {
+  const denial = deniedToContainer(home, json.parse(isolationFormat, subject, 'the isolation'))
+  return denial && { reason: 'denied', ...denial }
+}
+
+const packages = { slirp4netns: 'slirp4netns', ip: 'iproute2', nsenter: 'util-linux' }
+
+/** What is missing, as far as can be told without trying. */
+async function missingForNetwork(): Promise<ContainerObstacle | null> {
+  return await missingProgram('containers with a network of their own', packages)
+}
+
+/** `subject` is `isolated` for such a container. */
+export async function checkNetwork(subject: string): Promise<Fault | null> {
+  const obstacle = (await missingForNetwork()) ?? (await tryNetwork(subject === 'isolated'))
+  return obstacle && { reason: 'runtime', ...obstacle }
+}
+
+async function tryNetwork(isIsolated: boolean): Promise<ContainerObstacle | null> {
+  const namespace = await NetworkNamespace.create(isIsolated ? { hostPorts: [] } : undefined)
+  if (typeof namespace === 'string') {
+    const remedy = 'load the kernel modules veth and tun, and give the node CAP_NET_ADMIN'
+    return { text: `a container's network cannot be set up: ${namespace}`, remedy }
+  }
+  namespace.close()
+  return null
+}
 
 function describeIsolation(spec: RunSpec): string {
   return `a container, as its user ${settingsOf(spec).user || 'root'}`

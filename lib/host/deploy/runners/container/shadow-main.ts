@@ -1,7 +1,7 @@
 /** Observes the shadow of an image. It is process 1 of a namespace that holds the container. */
 import { readlinkSync } from 'node:fs'
 import { execInContainer } from '../../../container/command.ts'
-import { containerCommand } from '../../../container/starter-command.ts'
+import { containerCommand } from '../../../container/helper.ts'
 import { startProcess } from '../../../launcher/start-process.ts'
 import { serveObserver } from '../../shadow/app-observer.ts'
 import type { ContainerShadowJob } from './shadow.ts'

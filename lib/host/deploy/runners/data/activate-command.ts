@@ -1,7 +1,7 @@
 /** Runs the `activate` command of a release once. */
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { shellQuote } from '../../../../core/base/shell.ts'
+import { shellQuote } from '../../../../core/base/format-text.ts'
 import type { Reason } from '../../../../core/cutover/failure-reasons.ts'
 import {
   activateText,
@@ -11,7 +11,7 @@ import type { Activate } from '../../../../core/records/ota-json/types.ts'
 import { removePidFile, runningPid, writePidFile } from '../../../launcher/pid-files.ts'
 import { appPath } from '../../../sandbox/jail/app-node.ts'
 import { runBounded, describeExit } from '../../../system/run-bounded.ts'
-import { signalGroup } from '../../../system/signal-group.ts'
+import { signalGroup } from '../../../system/deliver-signal.ts'
 import type { FailureInput } from '../../diagnostics/failure-store.ts'
 import type { RunnerContext } from '../../runner/runner.ts'
 import { environment, placeholderExpander, spawnOrder } from '../../spec/environment.ts'

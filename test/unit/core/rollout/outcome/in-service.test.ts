@@ -8,7 +8,7 @@ import { selectRecords } from '../../../../../lib/net/offline/select-records.ts'
 import {
   inServiceExtension,
   inServiceOf
-} from '../../../../../lib/core/records/authority/in-service-extension.ts'
+} from '../../../../../lib/core/records/authority/release-extensions.ts'
 import type { Release } from '../../../../../lib/core/records/authority/release.ts'
 import {
   outcomesToName,

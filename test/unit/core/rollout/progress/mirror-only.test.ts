@@ -8,7 +8,7 @@ import type { Release } from '../../../../../lib/core/records/authority/release.
 import {
   reportersExtension,
   reportersOf
-} from '../../../../../lib/core/records/authority/reporters-extension.ts'
+} from '../../../../../lib/core/records/authority/release-extensions.ts'
 import { encodeEvidence, sealEvidence } from '../../../../../lib/core/records/evidence/envelope.ts'
 import type { Decision } from '../../../../../lib/core/rollout/state/decision.ts'
 import type { DecideInput } from '../../../../../lib/core/rollout/state/input.ts'

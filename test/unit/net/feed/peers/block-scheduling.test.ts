@@ -9,12 +9,12 @@ import {
   pickRarestBlock,
   type Downloader
 } from '../../../../../lib/net/feed/peers/block-scheduler.ts'
-import { BlockCache } from '../../../../../lib/net/feed/peers/block-cache.ts'
+import { BlockCache } from '../../../../../lib/net/feed/download/core-download.ts'
 import {
   toBlockRuns,
   HaveBatcher,
   type BlockRun
-} from '../../../../../lib/net/feed/peers/have-batcher.ts'
+} from '../../../../../lib/net/feed/peers/replicator-adapter.ts'
 import { DrivenClock } from '../../../../support/clocks.ts'
 
 const blocks = Array.from({ length: 300 }, (_, i) => i)
