@@ -10,19 +10,10 @@ import { bool, fixed, id, oneOf, text, u32, u8, uint } from './codec/primitives.
 import { statusBodyBytesMax } from './frames/status.ts'
 import type { NodeFaults } from './node-faults.ts'
 import { nodePace, nodeTiming, type NodePace } from './node-pace.ts'
-<<<<<<< HEAD
 import { nodePause } from './node-pause.ts'
 import { processChecks } from './process-checks.ts'
 import { sharedProcesses } from './process-status.ts'
 import { kindsOf, sentKinds, withKinds } from './status-kinds.ts'
-=======
-import { nodePause, type NodePause } from './node-pause.ts'
-import type { Observation } from './observation.ts'
-import { sharedProcesses, type RunningProcesses, type SharedProcesses } from './process-status.ts'
-import { processChecks, type ProcessChecks } from './process-checks.ts'
-import type { NodeGroup } from './node-group.ts'
-import { encodeKinds, withKinds } from './status-kinds.ts'
->>>>>>> 6d4cf5a94 (Merge small files by topic)
 import type { StatusReason } from './status-reason.ts'
 
 const labelsMax = 32

@@ -7,13 +7,8 @@ import {
   type NodeStatus
 } from '../../../daemon/status/node-status.ts'
 import type { ReleaseView, RolloutStatus } from '../../../daemon/node/views/views.ts'
-<<<<<<< HEAD
-import { isStartingLate } from '../../../daemon/status/node-status.ts'
-import { awaitsPlannedSwitch } from '../../../daemon/status/node-status.ts'
+import { awaitsPlannedSwitch, isStartingLate } from '../../../daemon/status/node-status.ts'
 import { headlineOf } from '../../../publisher/fleet/headline.ts'
-=======
-import { stateName } from '../../shared/success-text.ts'
->>>>>>> 6d4cf5a94 (Merge small files by topic)
 import { noPreviousText } from './alarms.ts'
 import { holdText, statusRows } from './status.ts'
 

@@ -18,13 +18,8 @@ import { expiryWarning } from '../../../core/trust/queries/trust-dates.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/status/self-update-view.ts'
 import { probeFault, unreachableText } from '../../../core/records/node-faults.ts'
-<<<<<<< HEAD
 import { awaitsPlannedSwitch } from '../../../daemon/status/node-status.ts'
 import { leadingRows } from '../../shared/problem-rows.ts'
-=======
-import { leadingRows } from '../../shared/outlook-rows.ts'
-import { stateName, successText } from '../../shared/success-text.ts'
->>>>>>> 6d4cf5a94 (Merge small files by topic)
 import { failureRows, formatQueuedRelease } from './why.ts'
 import { formatDownloadProgress } from './download-progress.ts'
 import { describeAlarm } from './alarms.ts'
