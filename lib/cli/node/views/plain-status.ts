@@ -7,7 +7,6 @@ import {
   type NodeStatus
 } from '../../../daemon/status/node-status.ts'
 import type { ReleaseView, RolloutStatus } from '../../../daemon/node/views/views.ts'
-import { awaitsPlannedSwitch, isStartingLate } from '../../../daemon/status/node-status.ts'
 import { headlineOf } from '../../../publisher/fleet/headline.ts'
 import { noPreviousText } from './alarms.ts'
 import { holdText, statusRows } from './status.ts'
