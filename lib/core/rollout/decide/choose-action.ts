@@ -46,7 +46,7 @@ import type { ReleaseFacts } from '../state/release-facts.ts'
 import { markOf, type Run, type OwnEnrolment } from '../state/memory.ts'
 import { once } from '../../base/memoize.ts'
 import { isTooNew } from '../eligibility/operator-conditions.ts'
-import { catchUpCandidates, missedReleases } from '../eligibility/intermediate-release.ts'
+import { awaitsHotfix, catchUpCandidates, missedReleases } from '../eligibility/intermediate-release.ts'
 import { isNewer, runsNewerRelease } from '../outcome/release-queue.ts'
 import { wasInService } from '../outcome/in-service.ts'
 import { firstRelease } from './first-install.ts'
@@ -123,7 +123,7 @@ function chooseCatchUp(state: DecisionState): ChosenAction | null {
     completed.at(-1)
   if (late === undefined || late === live) return null
   // Its rollback or fix is on the way.
-  if (isRepaired(late)) return null
+  if (isRepaired(late) || awaitsHotfix(input, live, late)) return null
   const context = { input, facts: late, wakeup }
   const usual = lateTurn(context, builder.getRun(late.hex))
   const place = spreadTurn(state, late, { mode: 'catch-up', place: usual })

@@ -41,6 +41,16 @@ export function catchUpCandidates(
   return patches.length > 0 ? patches : all
 }
 
+/** Whether the open rollout is a hotfix that replaces `missed`, and that the node can install without it. */
+export function awaitsHotfix(
+  input: DecideInput,
+  open: ReleaseFacts | null,
+  missed: ReleaseFacts
+): boolean {
+  if (open === null || !open.rollout.rules.isHotfix) return false
+  return compareOrder(missed.known.body, open.known.body) < 0 && canInstall(input, open)
+}
+
 function installableReleases(
   input: DecideInput,
   missed: readonly ReleaseFacts[]
