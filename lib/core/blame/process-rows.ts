@@ -47,6 +47,8 @@ export interface ProcessFacts {
    * failed for far longer than a failover takes. `unknown`: neither, so far.
    */
   readonly group: 'none' | 'unknown' | 'healthy' | 'down'
+  /** The release has crashed on other members too, which explains why they refuse connections. */
+  readonly sharesCrash: boolean
   /** A member's release on trial still runs, and the member has yet to ask its group for a turn to stop. */
   readonly needsTurn: boolean
   /** The release was installed while its group was down. */
@@ -200,7 +202,8 @@ const beforeTest: readonly ProcessRow[] = [
       oldVersion: 'untested',
       stage: 'completed',
       isInTrial: false,
-      loggedConnectionError: true
+      loggedConnectionError: true,
+      sharesCrash: false
     },
     action: 'wait',
     fault: 'outage',

@@ -225,8 +225,8 @@ interface FailureCause {
 type AnalysisAction =
   /** Keep the old version running for a traffic split. */
   | { readonly action: 'keep-warm'; readonly forMs: number }
-  /** Roll back without blaming the release. */
-  | { readonly action: 'roll-back' }
+  /** Roll back without blaming the release. `isCutOff`: the node has lost all peers, and cannot ask for a turn. */
+  | { readonly action: 'roll-back'; readonly isCutOff?: boolean }
   /** Record the result for a release that has been rolled back. */
   | {
       readonly action: 'quarantine'

@@ -146,6 +146,7 @@ function processFacts(
       late !== null && recoveredMs !== null && late.failure.sinceMs < recoveredMs + bootMs,
     followsBoot: isAfterBoot(seen),
     group: groupOf(state),
+    sharesCrash: state.group?.sharesCrash === true,
     needsTurn: isInTrial && isRunning && state.group !== null,
     isOutageFix: runsOutageFix(state),
     canRollBack: canRollBack(state, seen)

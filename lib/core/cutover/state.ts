@@ -190,6 +190,8 @@ export interface GroupFacts {
   readonly sharesOutage: boolean
   /** It has failed like that for longer than a failover takes, or runs a kept fix. */
   readonly needsFix: boolean
+  /** The installed release has lately crashed here and on another member at once. */
+  readonly sharesCrash?: boolean
 }
 
 /** How the last attempt of a release failed. It is kept until the release is blamed or replaced. */

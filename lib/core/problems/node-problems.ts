@@ -40,8 +40,7 @@ import { processProblems } from './process-problems.ts'
 import type { Figure, Problem } from './types.ts'
 import { comparedRoute, describeRoute, withDetails } from './route-text.ts'
 import { doubtProblem, servingProblem } from './serving-problem.ts'
-import { stopWait } from './waiting-problem.ts'
-import { blockedCanary } from './canary-problem.ts'
+import { clusterProblems, mayBeElecting } from './cluster-problems.ts'
 
 /** A first install may have to download a large release, and to wait for a migration. */
 const installGraceMs = 15 * MINUTE
@@ -51,7 +50,7 @@ type Finding = Omit<Problem, 'channel' | 'node'>
 /** A node is listed once for what its users get, for why it lacks a release, and for its variables. */
 export function nodeProblems(subject: Subject): readonly Problem[] {
   const { key, name } = subject.node
-  const service = noApp(subject) ?? risenErrors(subject)
+  const service = mayBeElecting(subject.node) ? null : (noApp(subject) ?? risenErrors(subject))
   const upgrade =
     diskFault(subject) ?? failedOperatorRollback(subject) ?? regression(subject) ?? failure(subject)
   const rest = upgrade ?? egressProblem(subject) ?? behind(subject) ?? leftConverted(subject)
@@ -69,7 +68,7 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
     checkProblem(subject),
     ...processProblems(subject)
   ]
-    .concat(blockedCanary(subject), stopWait(subject), clockFault(subject), partsFault(subject))
+    .concat(clusterProblems(subject), clockFault(subject), partsFault(subject))
     .filter((finding) => finding !== null)
     .map((finding) => ({
       ...finding,

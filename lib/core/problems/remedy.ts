@@ -7,6 +7,7 @@ type OperatorAction =
   | {
       readonly kind:
         | 'node-status'
+        | 'node-force-rollback'
         | 'node-config-show'
         | 'node-config-check'
         | 'node-choose-processes'
@@ -80,6 +81,7 @@ const fixedCommands = {
   'node-status': onNode('status'),
   'node-unhold': onNode('unhold'),
   'node-rollback': onNode('rollback'),
+  'node-force-rollback': onNode('rollback', '--force'),
   'node-version': onNode('--version'),
   'node-config-show': onNode('config', 'show'),
   'node-config-check': onNode('config', 'check'),

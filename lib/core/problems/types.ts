@@ -12,6 +12,8 @@ export const problemKinds = [
   'doubt',
   'regression',
   'reading',
+  'quorum',
+  'stalled',
   'failed',
   'process',
   'waiting',

@@ -128,6 +128,14 @@ export interface MetricTotals {
   readonly sumOfSquares: number
 }
 
+/** One scrape of a reading with `"progress": true`. */
+export interface ProgressReading {
+  readonly name: string
+  readonly isGauge: boolean
+  /** The rate, for a counter. Null if it could not be read. */
+  readonly value: number | null
+}
+
 /** WebSockets, and connections that are neither HTTP nor TLS. */
 export interface StreamCounts {
   readonly open: number

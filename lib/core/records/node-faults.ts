@@ -97,7 +97,7 @@ export type NodeFaults = {
     /** `unavailable`, `turn`, `unknown-group`, `busy` or `long-busy`. */
     readonly cause: string
     readonly forMs: number
-    /** By short key. The state is `down`, `silent`, `outdated`, `restarting` or `next`. */
+    /** By short key. The state is `down`, `stalled`, `silent`, `outdated`, `restarting` or `next`. */
     readonly members: readonly { readonly key: string; readonly state: string }[]
   }
   /** No fault: under `hooks.idleWhileFailing`, the hook chooses when this release starts. */
@@ -112,6 +112,12 @@ export type NodeFaults = {
     /** By short key. The state is `down` or `silent`. Empty once all of them have recovered. */
     readonly members: readonly { readonly key: string; readonly state: string }[]
   }
+  /** Under `maxUnavailable`: this `progress` reading has stopped here, while it rises on other members. */
+  readonly stalled?: { readonly name: string; readonly forMs: number }
+  /** The running release has crashed on this number of members at once, which is more than `maxUnavailable`. */
+  readonly lostQuorum?: { readonly release: string; readonly members: number }
+  /** Under `maxUnavailable`: the node has no peer, so the other members count it as unavailable. Not sent. */
+  readonly isolated?: { readonly forMs: number }
   /** A release command has been running for a while, or waits. The node starts no other meanwhile. */
   readonly command?: {
     /** Empty if an earlier daemon started it. */

@@ -239,6 +239,8 @@ export const essentialFields = {
 
 /** Problems and warnings for people. These get their room before the node's labels. */
 const usefulFields = {
+  'faults.lostQuorum': field(243, struct({ release: clipped(52), members: uint })),
+  'faults.stalled': field(242, struct({ name: clipped(64), forMs: uint })),
   'faults.canary': field(171, struct({ forMs: uint, members: awaitedMembers })),
   'faults.waiting': field(
     152,

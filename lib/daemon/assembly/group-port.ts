@@ -1,4 +1,5 @@
 /** Connects the stop guard to the network and the installed releases. */
+import { orNull } from '../../core/base/errors.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { RunnerStatus } from '../../host/deploy/runners/registry.ts'
 import { readOtaJson } from '../../host/deploy/spec/runspec.ts'
@@ -11,7 +12,7 @@ export function createGroupPort(
   gossip: Pick<GossipNetwork, 'remote' | 'status'>,
   deployer: Pick<
     Deployer,
-    'home' | 'services' | 'settings' | 'hasFailedProbe' | 'passingForMs' | 'hooks'
+    'home' | 'services' | 'settings' | 'hasFailedProbe' | 'passingForMs' | 'hooks' | 'traffic'
   >
 ): GroupPort {
   return {
@@ -25,12 +26,21 @@ export function createGroupPort(
         ? null
         : { maxUnavailable, groupBy, trialMs: warmMs + observeMs }
     },
+    async progressOf(release) {
+      const ota = await orNull(() => readOtaJson(disk, deployer.home.tree(release)))
+      return (ota?.metrics?.read ?? []).flatMap(({ name, progress }) => (progress ? name : []))
+    },
+    onProgress: (listener) => void (deployer.traffic.onProgress = listener),
     hasFailedProbe() {
       const { service }: RunnerStatus = deployer.services.status()
       return deployer.hasFailedProbe || service?.health === 'bad'
     },
     passingForMs: () => deployer.passingForMs,
     onBlocked: (reason) => deployer.settings.refuseRestart(reason),
+    hasCrashed(key) {
+      const { turn, lostQuorum } = gossip.status.table.reportOf(key)?.faults ?? {}
+      return turn?.step === 'crashed' || lostQuorum !== undefined
+    },
     isOutdated: (key) => gossip.status.table.reportOf(key)?.kind === 'library'
   }
 }

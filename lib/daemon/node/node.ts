@@ -259,7 +259,6 @@ export class Node extends Resource {
       ...variablesFault(variables),
       ...this.#services.processFaults?.(),
       ...this.#stops?.fault,
-      ...this.#stops?.canary.fault,
       ...(errors && { errors }),
       ...(disk && { disk }),
       ...this.#faults.read(snapshot.authorityInput.nowMs),

@@ -17,6 +17,12 @@ export const paceMutants: Readonly<Record<string, Mutant>> = {
     suits: beginsWithHarm,
     needsCluster: true
   },
+  'stall-unseen': {
+    description: 'a healthy member counts as available although it does no work',
+    edits: [['core/cutover/guard/stop-guard.js', 'doesNoWork(workOf(key), work, states)', 'false']],
+    suits: ({ cluster }) => cluster?.chain?.needsQuorum === false,
+    needsCluster: true
+  },
   unsettled: {
     description: 'a member counts as available from its first passed probe',
     edits: [['daemon/node/stop-guard/health-timer.js', '30 * SECOND', '0']],

@@ -13,7 +13,54 @@ const lateAbort: readonly HardStep[] = [
 ]
 
 export function drawClusterHistory(seed: number): HardHistory {
+  if (seed % 6 === 4) return drawChainHistory(seed)
   return seed % 2 === 0 ? drawLimitHistory(seed) : drawQuorumHistory(seed)
+}
+
+/** The members sign a chain, and can stop signing at any age while they stay healthy. */
+export function drawChainHistory(seed: number): HardHistory {
+  const random = new SeededRandom(seed + 2 ** 25)
+  const oneOf = <T>(list: readonly T[]): T => list[Math.floor(random.next() * list.length)]!
+  const within = (seconds: number): number => Math.ceil(random.next() * seconds) * SECOND
+  const [servers, maxUnavailable] = oneOf([[3, 1], [4, 1], [4, 1], [5, 1], [7, 2]] as const)
+  const chain = {
+    gapMs: oneOf([1, 1, 6, 30, 300]) * SECOND,
+    isRegular: random.next() < 0.6,
+    needsQuorum: random.next() < 0.7,
+    signsInTurn: random.next() < 0.25,
+    hasKeyless: random.next() < 0.25
+  }
+  const good = { tag: 'release', quality: 'good', via: 'laptop', startMs: 8 * SECOND } as const
+  const stalling = (): Hardship => ({ tag: 'release-stalling', ageMs: within(oneOf([1, 200, 900])) })
+  const stall = (): Hardship => ({
+    tag: 'stall',
+    pick: random.next(),
+    forMs: oneOf([1, 5, 30]) * MINUTE,
+    isFixedByRelease: random.next() < 0.5
+  })
+  const other = (): Action | Hardship =>
+    oneOf<Action | Hardship>([
+      stall(),
+      stalling(),
+      good,
+      { tag: oneOf(['hotfix', 'abort', 'rollback', 'widen-all'] as const) },
+      { tag: 'restart', isOrderly: false, downMs: 5 * SECOND, pick: random.next(), canary: true }
+    ])
+  const first = oneOf([[stalling()], [good, stall()], [stall(), good]])
+  const further = Array.from({ length: 1 + Math.floor(random.next() * 3) }, other)
+  return {
+    seed,
+    servers,
+    cluster: { maxUnavailable, chain },
+    hasSeeder: random.next() < 0.5,
+    traffic: 10,
+    isStaged: false,
+    steps: [
+      ...first.map((step) => ({ ...step, afterMs: within(300) })),
+      ...further.map((step) => ({ ...step, afterMs: within(oneOf([120, 900])) })),
+      { tag: 'heal', afterMs: 10 * MINUTE }
+    ]
+  }
 }
 
 /** The members' probes do not depend on each other. */

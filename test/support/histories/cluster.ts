@@ -13,6 +13,7 @@ import type { Host, Process } from './network.ts'
 import { QuorumApp } from './quorum-app.ts'
 import { Quorum } from './quorum.ts'
 import { Server, type ServerWorld } from './server.ts'
+import { Signers } from './signers.ts'
 import { PaceChecker } from './pace-checker.ts'
 
 /** An answer permits a stop for five seconds, and timers fire on whole seconds. */
@@ -23,6 +24,8 @@ const consentMs = MINUTE + 2 * SECOND
 export class Cluster {
   /** Null if the members' probes do not depend on each other. */
   readonly quorum: Quorum | null
+  /** Null unless the members sign a chain. */
+  readonly signers: Signers | null
   readonly #world: ClusterWorld
   readonly #terms: ClusterTerms
   readonly #pace: PaceChecker
@@ -38,6 +41,7 @@ export class Cluster {
     this.#world = world
     this.#terms = terms
     this.quorum = terms.needs === undefined ? null : new Quorum(world, terms.needs)
+    this.signers = terms.chain ? new Signers(world, terms.chain, terms.maxUnavailable ?? 1) : null
     this.#pace = new PaceChecker(world, this.quorum)
     this.#random = new SeededRandom(world.seed + 2 ** 29)
   }
@@ -92,6 +96,7 @@ export class Cluster {
     const groupBy = shards === undefined ? null : 'shard'
     return {
       random: this.#random,
+      ...this.signers?.portFor(server, process),
       ...(this.#terms.hasHooks === true && { hook: this.#hookOf(server) }),
       limitOf: async () => (maxUnavailable === null ? null : { maxUnavailable, groupBy }),
       hasFailedProbe: () => server.app instanceof QuorumApp && server.app.hasFailedProbe,
@@ -176,6 +181,7 @@ export class Cluster {
         this.labelsOf(other)['shard'] === this.labelsOf(server)['shard']
     )
     const counted = group.filter((other) => {
+      if (this.signers?.isKnownToStall(other, server) === true) return true
       const sinceMs = memberApp(other).downSinceMs ?? Infinity
       if (maxUnavailable !== null) return sinceMs <= network.nowMs - unknowableMs
       // The default does not count a member that is off, or on which neither version starts.
@@ -191,6 +197,6 @@ export class Cluster {
     if (counted.length < limit) return
     if (this.#undoesOutage(server, group)) return this.#world.count('an undo needs no turn')
     const names = counted.map(({ name }) => name).join()
-    checker.fail('availability', `${server.name} stops its healthy app, although ${names} is down`)
+    checker.fail('availability', `${server.name} stops its healthy app, although ${names} is down or does no work`)
   }
 }

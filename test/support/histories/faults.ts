@@ -1,5 +1,6 @@
 /** Begins and ends the faults of single servers, of messages and of the database. */
 import type { Checker } from './checker.ts'
+import type { Cluster } from './cluster.ts'
 import type { Fault } from './hardships.ts'
 import { memberApp } from './member-app.ts'
 import type { Network } from './network.ts'
@@ -10,6 +11,7 @@ interface FaultWorld {
   readonly network: Network
   readonly checker: Checker
   readonly quorum: Quorum | null
+  readonly cluster: Cluster | null
   isDatabaseDown: boolean
   join(prepare?: (server: Server) => void): Promise<void>
   log(text: string): void
@@ -81,6 +83,12 @@ export class Faults {
         const app = memberApp(server)
         app.break(fault.isFixedByRelease === true ? Math.max(...builds) : (fault.upTo ?? Infinity))
         return () => void (app.brokenUpTo = 0)
+      }
+      case 'stall': {
+        const signers = this.#world.cluster!.signers!
+        const builds = this.#world.checker.releases.map(({ build }) => build.number)
+        signers.stall(server, fault.isFixedByRelease === true ? Math.max(...builds) : Infinity)
+        return () => signers.stall(server, 0)
       }
       case 'no-leader':
         this.#world.quorum!.predictRecovery(fault.forMs, null)

@@ -29,6 +29,8 @@ export type Fault = { readonly forMs: number } & (
       /** The number of the last build that fails. */
       readonly upTo?: number
     }
+  /** Only with a chain. The app stays healthy, but no build signs there, or none of those so far. */
+  | { readonly tag: 'stall'; readonly pick: number; readonly isFixedByRelease?: boolean }
   /** Only with a quorum. The members cannot reach each other, but their nodes can. */
   | { readonly tag: 'no-leader' }
   /** Only in a cluster with hooks. The server's `hooks.before` asks to wait. */
@@ -38,6 +40,8 @@ export type Fault = { readonly forMs: number } & (
 export type Hardship =
   | Fault
   | { readonly tag: 'release-flawed'; readonly quality: Flaw }
+  /** Only with a chain. A release that stays healthy, but stops signing this long after each start. */
+  | { readonly tag: 'release-stalling'; readonly ageMs: number }
   /** `release --now`. */
   | { readonly tag: 'hotfix'; readonly trait?: BuildTrait }
   /** Only with a quorum. The node restarts, and its app keeps running. */
@@ -76,7 +80,21 @@ export type HardStep = (Action | Hardship) & { readonly afterMs: number }
 export type BuildTrait = 'one-way' | 'harmful' | 'fatal' | 'unready'
 export type ProbeNeed = 'majority' | 'primary'
 
+export interface ChainTerms {
+  /** The mean time between two blocks. */
+  readonly gapMs: number
+  readonly isRegular: boolean
+  /** Whether it stops while more than `maxUnavailable` members do not sign. */
+  readonly needsQuorum: boolean
+  /** Whether one member signs each block, and not all. */
+  readonly signsInTurn?: boolean
+  /** Whether the first member has no keys. */
+  readonly hasKeyless?: boolean
+}
+
 export interface ClusterTerms {
+  /** The members sign a chain, and declare its height and their last signature as progress. */
+  readonly chain?: ChainTerms
   /** What a member needs to pass its probe. By default it needs no other member. */
   readonly needs?: ProbeNeed
   /** Null for the default. */
@@ -114,6 +132,8 @@ type Drawn = Exclude<
   | 'widen-all'
   | 'widen'
   | 'break-app'
+  | 'stall'
+  | 'release-stalling'
   | 'no-leader'
   | 'lose-leader'
   | 'release-with'

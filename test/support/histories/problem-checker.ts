@@ -11,8 +11,9 @@ import { fromZ32, toZ32 } from '../../../lib/core/trust/z32.ts'
 import { problemsOf } from '../../../lib/publisher/fleet/snapshot.ts'
 import { MemoryDisk } from '../core/memory-disk.ts'
 import type { Checker } from './checker.ts'
+import type { Cluster } from './cluster.ts'
 import { OperatedApp } from './inputs/operated-app.ts'
-import { MemberApp } from './member-app.ts'
+import { MemberApp, memberApp } from './member-app.ts'
 import type { Host, Network } from './network.ts'
 import { observerOf } from './publisher.ts'
 import { Server } from './server.ts'
@@ -20,6 +21,7 @@ import { Server } from './server.ts'
 interface ProblemWorld {
   readonly network: Network
   readonly checker: Checker
+  readonly cluster?: Cluster | null
   readonly traffic: number
   readonly isDatabaseDown: boolean
   count(state: string): void
@@ -66,7 +68,8 @@ export class ProblemChecker {
       const isBusy =
         server.wishes.obstacles.has('busy') ||
         (server.app instanceof MemberApp && server.app.busySinceMs !== null)
-      if (!this.#episodes.has(server) && !isUnheard && !isBusy && network.lossEndMs < nowMs)
+      const isIdle = isBusy || this.#world.cluster?.signers?.isIdle(server) === true
+      if (!this.#episodes.has(server) && !isUnheard && !isIdle && network.lossEndMs < nowMs)
         continue
       this.#hinderedMs.set(server, nowMs)
     }
@@ -196,6 +199,8 @@ export class ProblemChecker {
         (subject === runs && (hasFailed || runs?.isStopped === true)),
       disk: checker.releases.some(({ wasBlocked, seq }) => wasBlocked && seq > (runs?.seq ?? 0)),
       waiting: isAnyHindered,
+      stalled: (this.#hinderedMs.get(server) ?? 0) > recentMs,
+      quorum: network.hosts.filter((host) => host instanceof Server && memberApp(host).crashes > 0).length > 1,
       canary: (isAnyHindered || hasAnyFailed) && subject === runs,
       behind: subject !== undefined && subject.seq >= (runs?.seq ?? 0) && subject !== runs
     }

@@ -242,6 +242,7 @@ export class World implements ServerWorld, Playable<Server> {
       await team.release({ ...action, tag: 'release', via: 'laptop', startMs: SECOND })
     else if (action.tag === 'release-with' || action.tag === 'hotfix')
       await this.#releaseWith(action)
+    else if (action.tag === 'release-stalling') await this.#releaseStalling(action.ageMs)
     else if (action.tag === 'restart-daemon') await this.#restartDaemon(action.pick)
     else if (action.tag === 'lose-leader') await this.#loseLeader(action.downMs)
     else if (action.tag === 'race') await this.#race(action)
@@ -268,6 +269,11 @@ export class World implements ServerWorld, Playable<Server> {
     const release = this.checker.releases.at(-1)!
     this.quorum!.traits.set(release.build, trait)
     release.isHarmful = this.quorum!.isHarmful(release.build)
+  }
+
+  async #releaseStalling(ageMs: number): Promise<void> {
+    await this.team.release({ tag: 'release', quality: 'good', via: 'laptop', startMs: 8 * SECOND })
+    this.cluster!.signers!.stallsAfterMs.set(this.checker.releases.at(-1)!.build, ageMs)
   }
 
   async #restartDaemon(pick: number): Promise<void> {
@@ -338,6 +344,7 @@ export class World implements ServerWorld, Playable<Server> {
     for (const boot of this.#rebooting.values()) boot()
     await this.#faults.endAll()
     this.quorum?.endHarm()
+    this.cluster?.signers?.stallsAfterMs.clear()
     await this.team.openLaptop()
     await this.team.resume({ isPausedOnly: true })
     await this.#revokeDeparted()

@@ -17,6 +17,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   variables: ({ text }) => `variables: ${text}`,
   'variables-not-kept': ({ code }) => `the variables cannot be stored (${code})`,
   'canary-group': ({ text }) => `${text}`,
+  'group-work': ({ text }) => `${text}`,
   'stop-waits': ({ text }) => `${text}`,
   'restart-requested': () => 'a signer has asked for a restart',
   edge: ({ edge, state, release }) =>

@@ -4,8 +4,11 @@ import type { GroupView, MemberHealth } from './group-view.ts'
 import { findRow } from '../../blame/blame.ts'
 import { memberDownRows } from '../../blame/other-rows.ts'
 
-/** A shorter failure is usual when a member restarts, as during an election. */
-const lastingMs = 10 * SECOND
+/**
+ * A member that fails for this long blocks the rollout. A shorter failure is usual during an election. Failing
+ * members wait 45 seconds for the canary's report before they take the release, so it must stay below that.
+ */
+const lastingMs = 30 * SECOND
 
 interface Downtime {
   readonly state: 'down' | 'silent'

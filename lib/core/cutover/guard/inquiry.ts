@@ -3,8 +3,9 @@
  * lease or stored lock, because a member that lets another one stop discards the answers that it
  * has collected itself. spec/clusters.md has the argument. Times are on the node's steady clock.
  */
-import type { MemberState, RequestPurpose } from '../../records/frames/group.ts'
+import type { MemberState, RequestPurpose, WorkState } from '../../records/frames/group.ts'
 import type { AppState } from './app-state.ts'
+import { idleRank } from './progress.ts'
 
 /** One of this node's requests. */
 export interface Asked {
@@ -15,6 +16,7 @@ export interface Asked {
 
 export interface Answer {
   readonly state: MemberState
+  readonly work?: WorkState | null
   readonly to: Asked
   /** The members of the group that the answering node knows, by their keys in hex. */
   readonly members: readonly string[]
@@ -57,6 +59,7 @@ export function withAnswer(inquiry: Inquiry, member: string, answer: Answer): In
 export interface Responder {
   readonly key: string
   readonly app: AppState
+  readonly work?: WorkState | null
   /** Whether its turn in a rollout has begun, so that it will soon ask to stop. */
   readonly isPreparing: boolean
   /** Its app fails, and it takes turns with other members whose apps fail. */
@@ -66,17 +69,20 @@ export interface Responder {
 
 /** The answer to another member's request, and the responder's inquiry afterwards. */
 export function answerRequest(
-  { key, app, isPreparing, isGoingBack = false, inquiry }: Responder,
+  { key, app, work, isPreparing, isGoingBack = false, inquiry }: Responder,
   request: { readonly key: string; readonly purpose: RequestPurpose }
 ): { readonly state: MemberState; readonly inquiry: Inquiry | null } {
   if (app === 'switching' || app === 'starting') return { state: 'restarting', inquiry }
   const isAsking = inquiry?.purpose === 'stop'
   const state = app === 'serving' ? 'available' : 'down'
+  // This node waits for a member that does less work, so it must not make that member wait in turn.
+  const givesWay = idleRank(inquiry?.answers.get(request.key)?.work) > idleRank(work)
+  const mayGoFirst = state === 'available' && !givesWay
   if (request.purpose === 'probe')
-    return { state: state === 'available' && (isAsking || isPreparing) ? 'next' : state, inquiry }
+    return { state: mayGoFirst && (isAsking || isPreparing) ? 'next' : state, inquiry }
   if (!isAsking) return { state, inquiry }
   // If both gave way, they could cancel each other's requests for ever.
-  if (key < request.key && state === 'available') return { state: 'next', inquiry }
+  if (key < request.key && mayGoFirst) return { state: 'next', inquiry }
   if (key < request.key && isGoingBack) return { state: 'restarting', inquiry }
   return { state, inquiry: { ...inquiry, cancelled: inquiry.asked } }
 }

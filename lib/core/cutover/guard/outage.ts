@@ -114,8 +114,9 @@ export function judgeFailure(outage: Outage): GroupVerdict {
  * - `undo`: the signers, with `abort` or `rollback`.
  * - `change`: a release, variables or settings.
  * - `verdict`: Upswell itself, after a failed trial, a regression or a halt.
+ * - `cut-off`: Upswell itself, on a canary without peers. The other members already count it as unavailable.
  */
-export type StopCause = 'forced' | 'manual' | 'manual-undo' | 'undo' | 'change' | 'verdict'
+export type StopCause = 'forced' | 'manual' | 'manual-undo' | 'undo' | 'change' | 'verdict' | 'cut-off'
 
 /**
  * - `free`: the stop needs no turn.
@@ -134,7 +135,7 @@ export function stopRule(
   app: 'serving' | 'unready' | 'exited',
   outage: Outage | null
 ): StopRule {
-  if (cause === 'forced' || app === 'exited') return 'free'
+  if (cause === 'forced' || cause === 'cut-off' || app === 'exited') return 'free'
   if (outage === null) return app === 'unready' || cause === 'manual-undo' ? 'free' : 'limit'
   if (app === 'serving') {
     const isUndo = cause === 'undo' && outlastsFailover(outage, outage.down)

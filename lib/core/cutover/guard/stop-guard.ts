@@ -1,10 +1,12 @@
 /** The one guard that decides whether the app may be stopped now. See spec/clusters.md. */
 import { MINUTE, SECOND } from '../../base/units.ts'
+import type { WorkState } from '../../records/frames/group.ts'
 import type { AppState } from './app-state.ts'
 import { defaultLimit, hasDefaultLimit, hasRoom } from './group-count.ts'
 import { isGroupDown, viewGroup } from './group-view.ts'
 import type { Answer, Inquiry } from './inquiry.ts'
 import type { StopRule } from './outage.ts'
+import { doesNoWork } from './progress.ts'
 
 export const guardTimes = {
   /** A member can fail just after it has answered, so an answer permits a stop only this long. */
@@ -25,6 +27,7 @@ export interface StopFacts {
   /** On the steady clock. */
   readonly nowMs: number
   readonly app: AppState
+  readonly work?: WorkState | null
   /** Null for the default, which limits only Upswell's own stops. */
   readonly maxUnavailable: number | null
   /** The keys of the group's other members, in hex. Null if the node cannot know them. */
@@ -41,8 +44,8 @@ export interface StopFacts {
 
 export interface AwaitedMember {
   readonly key: string
-  /** `outdated`: it is silent because its Upswell is too old to answer. */
-  readonly state: 'down' | 'silent' | 'outdated' | 'restarting' | 'next'
+  /** `stalled`: it is healthy, but does no work. `outdated`: it is silent because its Upswell is too old to answer. */
+  readonly state: 'down' | 'stalled' | 'silent' | 'outdated' | 'restarting' | 'next'
 }
 
 export interface StopWait {
@@ -107,16 +110,26 @@ function waitForEveryMember(facts: StopFacts, others: readonly string[]): StopWa
   return { cause: members.length > 0 ? 'turn' : 'asking', members }
 }
 
-/** Every member that has not just said that it is available counts as unavailable. */
+/** Every member counts as unavailable unless it has just said that it is available, and does its work. */
 function waitForLimit(facts: StopFacts, others: readonly string[], limit: number): StopWait | null {
-  const { inquiry, nowMs } = facts
+  const { inquiry, nowMs, work } = facts
+  // The last answer of a member that has fallen silent says nothing about the present.
+  const workOf = (key: string): WorkState | null => {
+    const answer = inquiry.answers.get(key)
+    const isHealthy = answer?.state === 'available' || answer?.state === 'next'
+    return isHealthy && !isSilent(facts, key) ? (answer.work ?? null) : null
+  }
+  const states = [work, ...others.map(workOf)]
+  const idle = others.filter((key) => doesNoWork(workOf(key), work, states))
   const missing = others.filter((key) => {
     const answer = inquiry.answers.get(key)
-    return answer?.state !== 'available' || !isCurrent(facts, answer)
+    return answer?.state !== 'available' || !isCurrent(facts, answer) || idle.includes(key)
   })
   if (hasRoom(missing.length, limit))
     return nowMs < inquiry.sinceMs + guardTimes.gatherMs ? { cause: 'asking', members: [] } : null
-  const members = missing.flatMap((key) => describeMember(facts, key) ?? [])
+  const members = missing.flatMap((key): AwaitedMember | [] =>
+    idle.includes(key) ? { key, state: 'stalled' } : (describeMember(facts, key) ?? [])
+  )
   const lost = members.filter(({ state }) => state !== 'restarting' && state !== 'next')
   if (!hasRoom(lost.length, limit)) return { cause: 'unavailable', members: lost }
   return { cause: hasRoom(members.length, limit) ? 'asking' : 'turn', members }
@@ -149,15 +162,18 @@ function isCurrent({ inquiry, nowMs }: StopFacts, { to }: Answer): boolean {
   return to.number > inquiry.cancelled && nowMs < to.atMs + guardTimes.answerMs
 }
 
+/** One lost answer is no silence. */
+function isSilent({ inquiry, nowMs }: StopFacts, key: string): boolean {
+  const answer = inquiry.answers.get(key)
+  return answer
+    ? nowMs >= answer.to.atMs + 2 * guardTimes.silentMs
+    : nowMs >= inquiry.sinceMs + guardTimes.silentMs
+}
+
 /** Null for a member that only has to answer again. */
 function describeMember(facts: StopFacts, key: string): AwaitedMember | null {
-  const { inquiry, nowMs, isOutdated } = facts
-  const answer = inquiry.answers.get(key)
-  // One lost answer is no silence.
-  const silentMs = answer
-    ? answer.to.atMs + 2 * guardTimes.silentMs
-    : inquiry.sinceMs + guardTimes.silentMs
-  if (nowMs >= silentMs) return { key, state: isOutdated?.(key) === true ? 'outdated' : 'silent' }
-  const state = answer?.state ?? 'available'
+  if (isSilent(facts, key))
+    return { key, state: facts.isOutdated?.(key) === true ? 'outdated' : 'silent' }
+  const state = facts.inquiry.answers.get(key)?.state ?? 'available'
   return state === 'available' || state === 'elsewhere' ? null : { key, state }
 }

@@ -58,6 +58,7 @@ import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import { PeerChecks } from '../peers/peer-checks.ts'
+import type { StopController } from '../stop-guard/stop-controller.ts'
 import type { Measured } from '../views/diagnosis.ts'
 import {
   analysisContext,
@@ -111,6 +112,7 @@ interface AnalysisControllerDeps {
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
+  readonly stops?: Pick<StopController, 'canary' | 'work'> | null
   readonly isCompleted: (release: string) => boolean
   /** Requests a new rollout decision. */
   readonly onChange: () => void
@@ -148,6 +150,7 @@ export class AnalysisController {
         port: services.peers,
         traffic: this.#traffic,
         store: this.#store,
+        maxGapOf: (name) => deps.stops?.work.usualGapOf(name) ?? Infinity,
         settledRelease: () =>
           this.isJudging || !this.#sampler.isRecording ? null : servingRelease(deps.executor.state)
       })
@@ -273,8 +276,9 @@ export class AnalysisController {
     if (attempt?.analysis.state !== 'regressed') return
     const { release } = attempt
     if (executor.state.pointer?.release !== release) return
+    const isCutOff = attempt.analysis.finding?.kind === 'cut-off'
     if (goesBack(attempt.analysis, this.#context(attempt, await mayGoBack(this.#deps))))
-      await executor.step({ tag: 'analysis', release, action: 'roll-back' })
+      await executor.step({ tag: 'analysis', release, action: 'roll-back', isCutOff })
   }
 
   /** A command ends the wait for the old version, and a resume also a verdict. Must run on the queue. */

@@ -7,12 +7,14 @@ import { userOutcomes } from '../../../core/rollout/analysis/routes.ts'
 import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
+import type { StopController } from '../stop-guard/stop-controller.ts'
 
 interface ContactDeps {
   readonly ports: Pick<NodePorts, 'clock'>
   readonly services: Pick<NodeDeps, 'gossip'>
   readonly options: Pick<NodeOptions, 'hasMirror'>
   readonly executor: Pick<CutoverExecutor, 'state' | 'persisted' | 'handoverMs'>
+  readonly stops?: Pick<StopController, 'canary'> | null
 }
 
 /** A seeder may pause just before the handover, and then cannot be reached again. */
@@ -22,7 +24,7 @@ export async function followContact(
   attempt: Attempt,
   window: TrafficWindow & { readonly context: () => Promise<AnalysisContext> },
   settings: AnalysisSettings,
-  { ports, services: { gossip }, options, executor }: ContactDeps
+  { ports, services: { gossip }, options, executor, stops }: ContactDeps
 ): Promise<Attempt> {
   const { release, previous, analysis: before } = attempt
   const contact = gossip.contact?.()
@@ -31,13 +33,14 @@ export async function followContact(
   const { ownUpgrade } = executor.persisted
   const startedMs = ownUpgrade?.release === release ? ownUpgrade.startedMs : -Infinity
   const sample = window.samples.get(release)
+  const standing = stops?.canary.verdict === undefined ? ('settled' as const) : ('canary' as const)
   const seen = {
     ...contact,
     // A stalled daemon has not tried to reach anybody.
     durationMs: Math.min(window.durationMs, 90 * SECOND),
     ageMs: ports.clock.wallMs() - startedMs + (executor.handoverMs ?? 0) + marginMs,
     hasMirror: options.hasMirror === true,
-    isMember: executor.state.group !== null,
+    member: executor.state.group === null ? ('no' as const) : standing,
     isServing: sample !== undefined && userOutcomes(sample).good > 0 && window.isLocalOnly !== true
   }
   const isRunning = executor.state.pointer?.release === release

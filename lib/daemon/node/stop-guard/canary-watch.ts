@@ -1,5 +1,5 @@
 /** Watches, until this node has passed as a canary, the members that were healthy before it. */
-import { fromHex } from '../../../core/base/bytes.ts'
+import { fromHex, toHex } from '../../../core/base/bytes.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import {
   judgeGroup,
@@ -10,6 +10,7 @@ import {
   affectedMembers
 } from '../../../core/cutover/guard/group-harm.ts'
 import { countMembers, type GroupView } from '../../../core/cutover/guard/group-view.ts'
+import { idleRank } from '../../../core/cutover/guard/progress.ts'
 import * as json from '../../../core/records/json-format.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { awaitedMembersMax } from '../../../core/records/status-report.ts'
@@ -25,7 +26,12 @@ import type { EventPublisher } from '../event-publisher.ts'
 
 /** A journal note, so that a restart of the daemon does not let the canary pass. */
 const noteKey = 'healthyMembers'
-const noteFormat = json.struct({ release: json.string, members: json.array(json.string) })
+const noteFormat = json.struct({
+  release: json.string,
+  members: json.array(json.string),
+  /** The release is a fix for a group whose members may fail at any moment, so their failures do not count. */
+  excusesFailures: json.withDefault(json.boolean, false)
+})
 
 /** A window of the analysis may still hold errors from before a member's return. */
 const aftermathMs = 15 * SECOND
@@ -38,6 +44,10 @@ interface CanaryWatchDeps {
   readonly state: () => CutoverState
   readonly watchGroup: () => GroupView | null
   readonly isSettling: () => boolean
+  /** Whether this node's own app fails, does no work or has lately crashed. */
+  readonly isInTrouble: () => boolean
+  readonly hasCrashed: (key: string) => boolean
+  readonly isFix: (release: string) => boolean
   readonly nameOf: (key: string) => string
 }
 
@@ -78,10 +88,19 @@ export class CanaryWatch {
 
   /** Call it before the app stops for an upgrade. Must run on the queue. */
   async begin(release: string, permit: Inquiry | null): Promise<void> {
-    const members = [...(permit?.answers ?? [])]
-      .filter(([, { state }]) => state === 'available' || state === 'next')
+    const { services, isFix, isInTrouble, hasCrashed } = this.#deps
+    const answers = [...(permit?.answers ?? [])].filter(([, { state }]) => state !== 'elsewhere')
+    const troubled = answers.filter(
+      ([key, { state, work }]) => state === 'down' || idleRank(work) > 0 || hasCrashed(key)
+    )
+    const members = answers
+      .filter((entry) => ['available', 'next'].includes(entry[1].state) && !troubled.includes(entry))
       .map(([key]) => key)
-    this.#before = { release, members }
+    // The first member with a fix has shown whether it harms the others.
+    const hex = toHex(fromZ32(release))
+    const isFirst = !answers.some(([key]) => hex.startsWith(services.pool.presence.get(key)?.running ?? '-'))
+    const excusesFailures = isFix(release) && (troubled.length > 0 || isInTrouble() || !isFirst)
+    this.#before = { release, members, excusesFailures }
     await this.#deps.services.deployer.note(noteKey, json.stringify(noteFormat, this.#before))
   }
 
@@ -95,7 +114,7 @@ export class CanaryWatch {
     const isWatched = isJudged || (isInstalled && (isRising || this.missesMember))
     const view = isWatched ? this.#watch(before.members, isJudged || isRising) : null
     const said = this.#describe()
-    if (isJudged) this.#judge(view)
+    if (isJudged) this.#judge(view && before.excusesFailures ? silentMembers(view) : view)
     else [this.#downtimes, this.#verdict, this.#blockedSinceMs] = [new Map(), undefined, null]
     const text = this.#describe()
     if (text !== said) events.publish('canary-group', { text })
@@ -134,4 +153,9 @@ export class CanaryWatch {
     this.#verdict = judgeGroup(this.#deps.isSettling() ? null : view, this.#downtimes)
     this.#blockedSinceMs ??= lastingDowntimes(this.#downtimes)[0]?.firstMs ?? null
   }
+}
+
+/** Silence still counts against a fix, which may have cut its own node off. */
+function silentMembers(view: GroupView): GroupView {
+  return new Map([...view].filter(([, health]) => health === 'silent'))
 }

@@ -14,10 +14,12 @@ import {
 import {
   groupAnswerInput,
   groupRequestInput,
-  listedMembersMax,
+  withWorkState,
+  workStateOf,
   type GroupAnswer,
   type GroupRequest,
-  type RequestPurpose
+  type RequestPurpose,
+  type WorkState
 } from '../../../core/records/frames/group.ts'
 import { networkRules } from '../../../core/evidence/modes.ts'
 import { hash } from '../../../core/trust/hash.ts'
@@ -25,6 +27,8 @@ import { sign } from '../../../core/trust/keys.ts'
 import type { NodeDeps, NodeOptions } from '../dependencies.ts'
 import type { GroupPort, StopLimit } from './group-port.ts'
 import type { GroupName, Roster } from './roster.ts'
+
+export type OwnState = Omit<Responder, 'key' | 'inquiry'>
 
 interface GroupInquirerDeps {
   readonly clock: Clock
@@ -34,7 +38,7 @@ interface GroupInquirerDeps {
   readonly roster: Roster
   readonly labels: () => Readonly<Record<string, string>>
   /** Null while no release is installed, since such a node is no member yet. */
-  readonly own: () => Pick<Responder, 'app' | 'isPreparing' | 'isGoingBack'> | null
+  readonly own: () => OwnState | null
   readonly onAnswer: () => void
   readonly onRequest: (request: GroupRequest) => void
 }
@@ -107,15 +111,21 @@ export class GroupInquirer {
     })
   }
 
-  /** Makes this node and its group known, and asks for the groups of the others. */
-  introduce(limit: StopLimit): void {
+  /**
+   * Sends one request outside any inquiry. It makes this node and its group known, and stores the groups of
+   * the others. `receive` gets the answers from this node's group.
+   */
+  survey(limit: StopLimit, receive?: (key: string, work: WorkState | null) => void): void {
     const scope = { ...this.groupUnder(limit), isStrict: true }
-    this.#send(scope, { purpose: 'probe', isBlocked: false }, () => undefined)
+    this.#send(scope, { purpose: 'probe', isBlocked: false }, (answer) => {
+      if (answer.state !== 'elsewhere') receive?.(toHex(answer.node), workStateOf(answer))
+    })
   }
 
   #collect(current: { inquiry: Inquiry }, answer: GroupAnswer, to: Asked): void {
     const members = answer.members.map((key) => toHex(key))
-    current.inquiry = withAnswer(current.inquiry, toHex(answer.node), { ...answer, to, members })
+    const collected = { state: answer.state, work: workStateOf(answer), to, members }
+    current.inquiry = withAnswer(current.inquiry, toHex(answer.node), collected)
     this.#deps.onAnswer()
   }
 
@@ -160,7 +170,7 @@ export class GroupInquirer {
       node: pair.key,
       state: isElsewhere ? ('elsewhere' as const) : this.#stateFor(request, own),
       group: group === null ? null : fromHex(group),
-      members: isSame ? [] : listed.slice(0, listedMembersMax)
+      members: withWorkState({ node: pair.key, members: isSame ? [] : listed }, own.work ?? null)
     }
     port.exchange.answer({ ...answer, signature: sign(groupAnswerInput(network, answer), pair) })
     onRequest(request)
@@ -168,7 +178,7 @@ export class GroupInquirer {
 
   #stateFor(
     { node, purpose }: GroupRequest,
-    own: Pick<Responder, 'app' | 'isPreparing' | 'isGoingBack'>
+    own: OwnState
   ): GroupAnswer['state'] {
     const responder = { ...own, key: this.#key, inquiry: this.inquiry }
     const { state, inquiry } = answerRequest(responder, { key: toHex(node), purpose })

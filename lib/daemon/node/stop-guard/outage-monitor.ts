@@ -45,6 +45,7 @@ interface OutageMonitorDeps {
   readonly hasHook: () => boolean
   readonly wasDelayedByHook: (release: string) => boolean
   readonly missesMember: () => boolean
+  readonly sharesCrash: () => boolean
   readonly hasFailedProbe: () => boolean
 }
 
@@ -148,6 +149,7 @@ export class OutageMonitor {
       verdict: judgeFailure(outage),
       outageFixes: fixes.filter((release) => !isUseless || release !== this.#crash?.release),
       sharesOutage: outage.wasShared || this.#deps.missesMember(),
+      sharesCrash: this.#deps.sharesCrash(),
       needsFix:
         runsOutageFix(this.#deps.state()) ||
         (outage.wasShared && outlastsFailover(outage, outage.own))

@@ -7,7 +7,7 @@ import type { Event } from '../../../core/cutover/events.ts'
 import type { StopCause } from '../../../core/cutover/guard/outage.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import { rollbackDueMs } from '../../../core/cutover/step-builder.ts'
-import { channelReleases } from '../../../core/rollout/state/release-facts.ts'
+import { channelReleases, type ReleaseFacts } from '../../../core/rollout/state/release-facts.ts'
 import { refusals } from '../../../core/trust/queries/release-permission.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 
@@ -39,6 +39,7 @@ export class StopCauses {
   /** The cause of the step by which `event` stops the app in order to start `release`. */
   ofEvent(state: CutoverState, event: Event, release: string): StopCause {
     if (this.#isForced(release)) return 'forced'
+    if ('isCutOff' in event && event.isCutOff) return 'cut-off'
     if (event.tag === 'confirmed') return this.ofUpgrade(state)
     if (event.tag === 'rollback') return 'manual-undo'
     if (event.tag === 'apply-settings') return event.isManual === true ? 'manual' : 'change'
@@ -50,11 +51,13 @@ export class StopCauses {
     if (op === null || isRestartOp(op)) return 'change'
     if (this.#isForced(op.release)) return 'forced'
     if (this.#deps.appliedNow().includes(op.release)) return 'manual'
-    const { authority, channel } = this.#deps
-    const facts = channelReleases(authority.trustState, channel).findLast(
-      ({ id }) => toZ32(id) === op.release
-    )
-    return facts?.isRollback === true ? 'undo' : 'change'
+    return this.#factsOf(op.release)?.isRollback === true ? 'undo' : 'change'
+  }
+
+  /** Whether the signers have published the release as a hotfix, as a rollback, or to repair another. */
+  isFix(release: string): boolean {
+    const facts = this.#factsOf(release)
+    return facts !== undefined && (facts.repairs !== null || facts.rollout.rules.isHotfix)
   }
 
   /** Whether the signers' `abort` or `rollback` has yet to stop the app here. */
@@ -66,6 +69,11 @@ export class StopCauses {
 
   isAborted(release: string): boolean {
     return refusals(this.#deps.authority.trustState, fromZ32(release)).aborted.length > 0
+  }
+
+  #factsOf(release: string): ReleaseFacts | undefined {
+    const { authority, channel } = this.#deps
+    return channelReleases(authority.trustState, channel).findLast(({ id }) => toZ32(id) === release)
   }
 
   #isForced(release: string): boolean {

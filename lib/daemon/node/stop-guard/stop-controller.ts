@@ -11,7 +11,6 @@ import type { Event } from '../../../core/cutover/events.ts'
 import { appState, mainProcessState, stopsApp } from '../../../core/cutover/guard/app-state.ts'
 import type { GroupView } from '../../../core/cutover/guard/group-view.ts'
 import { stopRule, type StopCause, type StopRule } from '../../../core/cutover/guard/outage.ts'
-import type { Responder } from '../../../core/cutover/guard/inquiry.ts'
 import { decideStop, nextGuardStep, type StopWait } from '../../../core/cutover/guard/stop-guard.ts'
 import type { StopRequest } from '../../../core/cutover/guard/stop-request.ts'
 import { busyText, describeStopWait, overrideText } from '../../../core/cutover/guard/wait-text.ts'
@@ -28,7 +27,7 @@ import { fromZ32, toShortZ32 } from '../../../core/trust/z32.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
 import { BeforeHook } from './before-hook.ts'
-import { GroupInquirer, nameIn } from './group-inquirer.ts'
+import { GroupInquirer, nameIn, type OwnState } from './group-inquirer.ts'
 import type { GroupPort, StopLimit } from './group-port.ts'
 import { GroupWatch } from './group-watch.ts'
 import { OutageMonitor, type OutageExecutor } from './outage-monitor.ts'
@@ -37,6 +36,8 @@ import { StopCauses } from './stop-causes.ts'
 import type { NodeGroup } from '../../../core/records/node-group.ts'
 import { CanaryWatch } from './canary-watch.ts'
 import { HealthTimer } from './health-timer.ts'
+import { WorkWatch } from './work-watch.ts'
+import { idleRank } from '../../../core/cutover/guard/progress.ts'
 
 const times = {
   /** Between requests: at first, and once the wait is for a repair. */
@@ -44,6 +45,8 @@ const times = {
   slowAskMs: 4 * SECOND,
   /** A wait for members that are down is no passing fault after this long. */
   lastingMs: 30 * SECOND,
+  /** A member lists a problem after this time without any peer. */
+  isolatedMs: 30 * SECOND,
   /** Between attempts to learn the groups of members that have not stated theirs. */
   introduceMs: 10 * MINUTE
 }
@@ -86,6 +89,7 @@ interface Want {
 
 export class StopController {
   readonly canary: CanaryWatch
+  readonly work: WorkWatch
   readonly #deps: StopControllerDeps
   readonly #roster: Roster
   readonly #inquirer: GroupInquirer
@@ -102,6 +106,8 @@ export class StopController {
   #isStopping = false
   #unavailableSinceMs: number | null = null
   #awaitedUntilMs = -Infinity
+  /** Since when a member of a group has had no peer. */
+  #isolatedSinceMs: number | null = null
   #introduced = { about: '', atMs: -Infinity }
   #logged = ''
   #cancelTimer = noop
@@ -144,12 +150,22 @@ export class StopController {
       view: (isNeeded) => (isNeeded ? this.watchGroup() : this.#watch.view),
       hasFailedProbe: () => port.hasFailedProbe(),
       missesMember: () => this.canary.missesMember,
+      sharesCrash: () => this.work.crashes.shared,
       wasDelayedByHook: (release) => this.#hook.hasHeld(release),
       hasHook: () => port.hook?.isAskedWhileFailing === true
     })
     this.#health = new HealthTimer(ports.clock, deps.state, port)
+    this.work = new WorkWatch({
+      ...deps,
+      limit: () => this.#limit,
+      healthyForMs: () => this.#health.read(),
+      survey: (limit, receive) => this.#inquirer.survey(limit, receive)
+    })
     this.canary = new CanaryWatch({
       ...deps,
+      hasCrashed: (key) => port.hasCrashed?.(fromHex(key)) === true,
+      isFix: (release) => this.#causes.isFix(release),
+      isInTrouble: () => this.#fails || this.work.crashes.own || idleRank(this.work.state) > 0,
       watchGroup: () => this.watchGroup(),
       isSettling: () => this.#health.isSettling(this.#limit),
       nameOf: (key) => this.#nameOf(key)
@@ -211,10 +227,13 @@ export class StopController {
 
   /** Keeps the roster while a release sets a limit. Must run on the queue. */
   async reconcile(): Promise<void> {
-    const { op } = this.#deps.state()
+    const { ports, services, state } = this.#deps
+    const { op } = state()
     this.#roster.noteSync()
     this.#health.read()
     this.#limit = await this.#limitFor(op !== null && op.handover !== null ? op.release : null)
+    const isIsolated = (this.group?.members ?? 0) > 1 && services.gossip.peers().length === 0
+    this.#isolatedSinceMs = isIsolated ? (this.#isolatedSinceMs ?? ports.clock.steadyMs()) : null
     if (this.#limit === null) return
     await this.#roster.update()
     this.#introduce(this.#limit)
@@ -222,6 +241,7 @@ export class StopController {
 
   /** Applies the group's health to a failure of the app. Must run on the queue, after `reconcile`. */
   async followOutage(executor: OutageExecutor, nowMs: number): Promise<void> {
+    await this.work.reconcile(executor.persisted, Boolean(this.#hook.plannedSwitch))
     await (this.#limit === null
       ? this.#monitor.leave(executor)
       : this.#monitor.reconcile(executor, nowMs))
@@ -270,10 +290,17 @@ export class StopController {
     return true
   }
 
-  get fault(): Pick<NodeFaults, 'waiting' | 'plannedSwitch'> {
+  get fault(): NodeFaults {
     const { plannedSwitch } = this.#hook
     const isIncoming = plannedSwitch?.release === this.#deps.state().op?.release
-    return { ...this.#waitFault(), ...(isIncoming && plannedSwitch && { plannedSwitch }) }
+    const isolatedMs = this.#deps.ports.clock.steadyMs() - (this.#isolatedSinceMs ?? Infinity)
+    return {
+      ...this.#waitFault(),
+      ...this.canary.fault,
+      ...this.work.fault,
+      ...(isIncoming && plannedSwitch && { plannedSwitch }),
+      ...(isolatedMs >= times.isolatedMs && { isolated: { forMs: Math.round(isolatedMs) } })
+    }
   }
 
   /** A wait for other members' turns is no fault, unless it takes unusually long. */
@@ -294,8 +321,6 @@ export class StopController {
   get facts(): Partial<NodeFacts> {
     const isAwaited = this.#deps.ports.clock.steadyMs() < this.#awaitedUntilMs
     const isGroupBlocked = isAwaited || this.isBlocked
-    const state = this.#deps.state()
-    const fails = appState(state) === 'failing' || isFailing(versionHealth(state).status)
     const { facts } = this.#monitor
     return {
       isGroupBlocked,
@@ -303,9 +328,15 @@ export class StopController {
       canaryVerdict: this.canary.verdict,
       healthyForMs: this.#health.read(),
       ...facts,
-      ...(fails && { blocksGroup: isAwaited || facts.isGroupDown === true }),
+      ...(this.work.state === 'stalled' && { blocksGroup: isAwaited }),
+      ...(this.#fails && { blocksGroup: isAwaited || facts.isGroupDown === true }),
       ...this.#stopWait()
     }
+  }
+
+  get #fails(): boolean {
+    const state = this.#deps.state()
+    return appState(state) === 'failing' || isFailing(versionHealth(state).status)
   }
 
   #stopWait(): Pick<NodeFacts, 'stopWait'> {
@@ -415,6 +446,7 @@ export class StopController {
     return decideStop({
       nowMs: this.#deps.ports.clock.steadyMs(),
       app: appState(this.#deps.state()),
+      work: this.work.state,
       maxUnavailable: limit?.maxUnavailable ?? null,
       others: isUnknown ? null : this.#inquirer.others(),
       inquiry,
@@ -470,7 +502,7 @@ export class StopController {
     this.#logged = ''
   }
 
-  #ownState(): Pick<Responder, 'app' | 'isPreparing' | 'isGoingBack'> | null {
+  #ownState(): OwnState | null {
     const state = this.#deps.state()
     const { pointer, op } = state
     if (pointer === null) return null
@@ -481,6 +513,7 @@ export class StopController {
     const probed = isDegraded || this.#deps.port.hasFailedProbe() ? 'failing' : passing
     return {
       app: app === 'serving' ? probed : app,
+      work: this.work.state,
       isGoingBack: this.#want !== null && this.#ruleFor(this.#want) === 'one-at-a-time',
       isPreparing:
         this.#hook.busy === null &&
@@ -518,7 +551,7 @@ export class StopController {
     const isDue = unplaced.length > 0 && nowMs >= this.#introduced.atMs + times.introduceMs
     if (about === this.#introduced.about && !isDue) return
     this.#introduced = { about, atMs: nowMs }
-    this.#inquirer.introduce(limit)
+    this.#inquirer.survey(limit)
   }
 
   #nameOf(hex: string): string {

@@ -141,7 +141,9 @@ export class FaultMonitor {
     const state = this.#deps.state()
     const release = releaseFailingLikeOld(state) ?? ''
     const isFailing = [app, errors, processes, regression, unexplained].some(Boolean)
-    const found = isFailing && state.pointer !== null ? await findServiceError?.() : null
+    // Members that have crashed refuse connections, which is no sign of an outage.
+    const mayBeOutage = isFailing && state.pointer !== null && state.group?.sharesCrash !== true
+    const found = mayBeOutage ? await findServiceError?.() : null
     return release === '' && !found ? {} : { outage: { release, error: '', ...found } }
   }
 

@@ -5,6 +5,7 @@ import type {
   AppMeasurement,
   Measurements,
   MetricTotals,
+  ProgressReading,
   QuotedErrors,
   RouteCounts,
   RouteTotals,
@@ -55,6 +56,8 @@ const unmeasuredApp = {
 /** Combines the launcher's request counts with resource usage and the app's own metrics. */
 export class AppMeasurements implements TrafficPort {
   readonly faults: ReadingFaults
+  /** Gets each scrape of a release's `progress` readings. */
+  onProgress: ((release: string, readings: readonly ProgressReading[]) => void) | undefined
   readonly #deps: MeasurementDeps
   /** Part of every series, because CPU and metric totals do not survive the daemon. */
   readonly #startedMs: number
@@ -196,6 +199,10 @@ export class AppMeasurements implements TrafficPort {
     this.faults.record(release, readings)
     for (const { metric, value } of readings)
       if (value !== null) this.addMetric({ release, name: metric.name, value })
+    const progress = readings
+      .filter(({ metric }) => metric.progress === true)
+      .map(({ metric, value }) => ({ name: metric.name, isGauge: 'gauge' in metric, value }))
+    this.onProgress?.(release, progress)
   }
 
   async #endpointOf(release: string): Promise<MetricsEndpoint | null> {

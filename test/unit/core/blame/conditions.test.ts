@@ -17,6 +17,7 @@ const ordinary: Facts = {
   course: 'present',
   hasWorked: 'nowhere',
   group: 'none',
+  member: 'no',
   canRollBack: true,
   oldVersion: 'untested',
   end: 'exit',
@@ -46,6 +47,7 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ hasHostFault: false }, 'process-failed']
   ],
   'connection-error': [
+    [{ sharesCrash: true }, 'process-failed'],
     [{ stage: 'rolling-out' }, 'process-failed'],
     [{ loggedConnectionError: false }, 'process-failed']
   ],
@@ -133,7 +135,7 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
   'cut-off-returned': [[{ signal: 'process' }, 'regression-returned']],
   'cut-off-again': [[{ wasCutOffOnBoth: false }, 'peers-lost']],
   'cut-off-with-mirror': [[{ hasMirror: false }, 'peers-lost']],
-  'cut-off-member': [[{ isMember: false }, 'peers-lost']],
+  'cut-off-member': [[{ member: 'canary' }, 'peers-lost']],
   'cut-off-but-serving': [[{ isServing: false }, 'peers-lost']],
   'cut-off-without-rollback': [[{ canRollBack: true }, 'peers-lost']],
   'cut-off-in-rollback': [[{ isRollback: false }, 'peers-lost']],

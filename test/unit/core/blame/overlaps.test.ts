@@ -145,9 +145,9 @@ const permitted: Readonly<Record<string, string>> = {
     outage-at-every-attempt never-attributed attempt-after-outage`,
   'cut-off-again': `cut-off-with-mirror cut-off-member cut-off-but-serving
     cut-off-without-rollback cut-off-in-rollback cut-off`,
-  'cut-off-with-mirror': `cut-off-member cut-off-but-serving cut-off-without-rollback
+  'cut-off-with-mirror': `cut-off-but-serving cut-off-without-rollback
     cut-off-in-rollback cut-off`,
-  'cut-off-member': 'cut-off-but-serving cut-off-without-rollback cut-off-in-rollback cut-off',
+  'cut-off-member': 'cut-off-without-rollback cut-off-in-rollback cut-off',
   'cut-off-but-serving': 'cut-off-without-rollback cut-off-in-rollback cut-off',
   'cut-off-without-rollback': 'cut-off-in-rollback cut-off',
   'cut-off-in-rollback': 'cut-off'

@@ -7,7 +7,7 @@ import {
 } from '../../../../lib/core/cutover/guard/group-harm.ts'
 import type { MemberHealth } from '../../../../lib/core/cutover/guard/group-view.ts'
 
-/** The verdict after each answer of one member, which come six seconds apart. */
+/** The verdict after each answer of one member, which come fifteen seconds apart. */
 function verdicts(...answers: MemberHealth[]): string {
   let downtimes: Downtimes = new Map()
   const all = answers.map((health, round) => {
@@ -15,7 +15,7 @@ function verdicts(...answers: MemberHealth[]): string {
       ['a', 'healthy'],
       ['b', health]
     ])
-    downtimes = trackDowntimes(downtimes, view, round * 6 * SECOND)
+    downtimes = trackDowntimes(downtimes, view, round * 15 * SECOND)
     return judgeGroup(view, downtimes)
   })
   return all.join(' ')

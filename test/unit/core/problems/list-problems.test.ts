@@ -196,6 +196,40 @@ test('a member that is too old to answer is to be upgraded, not revoked', (t) =>
   t.ok(line?.endsWith('abcdefgh, whose Upswell is too old to answer | ota-node --version'), line)
 })
 
+test('members that fail their health checks together are a problem only after an election would be over', (t) => {
+  const reason = statusReason('HEALTH_FAILED', 'its probes are failing', { kind: 'excused' })
+  const failing = (forMs: number) =>
+    ['a', 'b', 'c'].map((name) => {
+      const faults = { app: { health: 'unwell', forMs }, ...errors(60) }
+      return makeRow(name, { release: name === 'a' ? 'two' : 'one', state: 'unhealthy', reason, faults })
+    })
+  for (const seconds of [0, 35, 55]) t.alike(list(null, ...failing(seconds * SECOND)), [])
+  t.ok(list(null, ...failing(MINUTE)).length > 0)
+})
+
+test('a member that does no work is named, and no release is blamed', (t) => {
+  const faults = { stalled: { name: 'signed', forMs: 2 * MINUTE } }
+  const [problem] = listProblems({ channels: [channelOf(null, [makeRow('a', { ...upgraded, faults })])] })
+  t.alike([problem?.kind, problem?.release, problem?.remedies[0]?.kind], ['stalled', null, 'logs'])
+  t.ok(problem?.text.includes('the metric signed has not risen for 2 min'), problem?.text)
+})
+
+test('crashes that have cost the quorum stay listed while the node runs that release', (t) => {
+  const faults = { lostQuorum: { release: 'two', members: 3 } }
+  t.ok(list('completed', makeRow('a', { ...upgraded, faults }))[0]?.includes('2.0.0 has crashed on 3'))
+  t.alike(list('aborted', makeRow('a', { release: 'one', faults })), [])
+})
+
+test('a canary without peers names its own link, and not the other members', (t) => {
+  const members = [{ key: 'abcdefgh', state: 'silent' }]
+  const faults = { canary: { forMs: 2 * MINUTE, members }, isolated: { forMs: 2 * MINUTE } }
+  const channels = [channelOf(null, [makeRow('a', { ...upgraded, faults })])]
+  const commands = listProblems({ channels, isLocal: true }).map(({ remedies }) =>
+    remedies.map(({ command }) => command)
+  )
+  t.alike(commands, [['ota-node doctor', 'ota-node rollback --force']])
+})
+
 test('a finding stays listed while its version serves, also after a fix is published', (t) => {
   const fix = { release: 'three', label: '3.0.0', hasSelector: false }
   const withFix = (fields: object): ChannelFacts => {

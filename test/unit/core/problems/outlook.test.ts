@@ -107,15 +107,16 @@ test('a canary that has lost a member waits for that member, and the first hint 
   const needs =
     'v2 needs a person: other members have been unavailable since a installed it, and it waits until they are back'
   const others = ['ota-publish abort two', 'ota-publish widen two --all']
-  t.alike(losing(20 * SECOND, 'silent'), waits('the members that have become unavailable'))
+  t.alike(losing(70 * SECOND, 'silent'), waits('the members that have become unavailable'))
   t.alike(losing(3 * MINUTE, 'silent'), [
     needs,
-    'ota-node doctor',
+    'ota-node status',
     'ota-publish revoke bbbbbbbb',
     ...others
   ])
   const obstacle = { kind: 'finding', nodes: named('a'), finding: null, hasStatus: true } as const
-  t.alike(losing(20 * SECOND, 'down', { waits: [obstacle] }), [
+  t.alike(losing(40 * SECOND, 'down', { waits: [obstacle] }), waits('a to pass it'), 'an election')
+  t.alike(losing(MINUTE, 'down', { waits: [obstacle] }), [
     needs,
     'ota-publish why bbbbbbbb',
     ...others
@@ -127,7 +128,7 @@ test('a group that cannot move needs a person once a restart would be over', (t)
   t.alike(waiting(5 * MINUTE, 'restarting'), waits('b'))
   t.alike(waiting(5 * MINUTE, 'silent'), [
     'v2 needs a person: too many members are unavailable for another one to stop its app',
-    'ota-node doctor',
+    'ota-node status',
     'ota-publish revoke bbbbbbbb'
   ])
 })

@@ -67,6 +67,8 @@ const samples = {
     dueMs: 2e12,
     exit: words(40)
   }),
+  'faults.lostQuorum': { release, members: 3 },
+  'faults.stalled': { name: 'signed', forMs },
   'faults.canary': { forMs, members },
   'faults.waiting': { cause: 'unavailable', forMs, members },
   'faults.disk': { code: 'NO_PERMISSION', freeBytes: 1e6 },

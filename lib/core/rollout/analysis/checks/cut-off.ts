@@ -64,7 +64,7 @@ export interface Contact {
 }
 
 export interface ContactWindow
-  extends Contact, Pick<CutOffFacts, 'hasMirror' | 'isMember' | 'isServing'> {
+  extends Contact, Pick<CutOffFacts, 'hasMirror' | 'member' | 'isServing'> {
   readonly durationMs: number
   /** The time since the handover to the release began. */
   readonly ageMs: number
@@ -185,8 +185,8 @@ export interface CutOffFacts {
   readonly isLasting: boolean
   /** The node has a mirror, from which it gets releases without any peer. */
   readonly hasMirror: boolean
-  /** The app is under `maxUnavailable`. */
-  readonly isMember: boolean
+  /** Under `maxUnavailable`: `canary` until the node has reported its pass, and else `settled`. */
+  readonly member: 'no' | 'canary' | 'settled'
   /** The app has just answered a request from outside, other than a health check. */
   readonly isServing: boolean
   /** The node may start the previous version: no floor forbids that, and no data would be lost. */
@@ -199,7 +199,10 @@ export interface CutOffFacts {
 
 const leftAlone = { action: 'continue', fault: 'unknown' } as const
 
-/** The released program may be the only link of a node, and then no abort can reach it. */
+/**
+ * The released program may be the only link of a node, and then no abort can reach it. A cluster's canary goes back
+ * even if it serves or has a mirror, because the other members can install nothing while it is silent.
+ */
 export const cutOffRows: readonly (Row<CutOffFacts, 'continue' | 'wait' | 'test-previous'> & {
   readonly fault: Fault
 })[] = [
@@ -212,20 +215,20 @@ export const cutOffRows: readonly (Row<CutOffFacts, 'continue' | 'wait' | 'test-
   },
   {
     name: 'cut-off-with-mirror',
-    when: { hasMirror: true },
+    when: { hasMirror: true, member: 'no' },
     ...leftAlone,
     explanation: 'The node has no peers, but it has a mirror, so it keeps the release.'
   },
   {
     name: 'cut-off-member',
-    when: { isMember: true },
+    when: { member: 'settled' },
     ...leftAlone,
     explanation:
       'The node has no peers, and cannot ask its cluster for a turn to stop, so it keeps the release.'
   },
   {
     name: 'cut-off-but-serving',
-    when: { isServing: true },
+    when: { isServing: true, member: 'no' },
     ...leftAlone,
     explanation:
       'The node has no peers, but its app still serves requests, so it keeps the release.'

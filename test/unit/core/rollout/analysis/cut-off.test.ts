@@ -28,7 +28,7 @@ type Changes = Partial<ContactWindow> & Partial<AnalysisContext>
 
 /** The node has lost its peers a minute after the handover, and passes this many seconds. */
 function run(before: Analysis, seconds: number, changes: Changes = {}): Analysis {
-  const facts = { isConnected: false, hasMirror: false, isMember: false, isServing: false }
+  const facts = { isConnected: false, hasMirror: false, member: 'no', isServing: false } as const
   let analysis = before
   for (let ms = durationMs; ms <= seconds * SECOND; ms += durationMs) {
     const window = { ...facts, durationMs, lostForMs: ms, ageMs: MINUTE + ms, ...changes }
@@ -44,7 +44,7 @@ const afterTestOfBoth = (): Analysis => begin(run(goneBack(begin()), 90))
 const situations: Readonly<Record<string, readonly [string, () => Analysis]>> = {
   'cut-off-again': ['not-measured', () => run(afterTestOfBoth(), 600)],
   'cut-off-with-mirror': ['not-measured', () => run(begin(), 600, { hasMirror: true })],
-  'cut-off-member': ['not-measured', () => run(begin(), 600, { isMember: true })],
+  'cut-off-member': ['not-measured', () => run(begin(), 600, { member: 'settled' })],
   'cut-off-but-serving': ['not-measured', () => run(begin(), 600, { isServing: true })],
   'cut-off-without-rollback': ['not-measured', () => run(begin(), 600, { canRollBack: false })],
   'cut-off-in-rollback': ['not-measured', () => run(begin(), 600, { isRollback: true })],
@@ -59,6 +59,13 @@ test('each row decides its situation', (t) => {
     t.alike([analysis.state, analysis.decidedBy], [state, name])
     t.is(awaitsContact(analysis), name === 'peers-lost', `${name}: only a wait delays a success`)
   }
+})
+
+test("a cluster's canary goes back even if it serves or has a mirror, but not after a one-way change", (t) => {
+  const canary = { member: 'canary', isServing: true, hasMirror: true } as const
+  t.is(run(begin(), 180, canary).state, 'regressed')
+  t.is(run(begin(), 600, { ...canary, canRollBack: false }).state, 'not-measured')
+  t.is(run(afterTestOfBoth(), 600, canary).state, 'not-measured')
 })
 
 test('only a loss without a goodbye, between the handover and the end of the watch, counts', (t) => {
