@@ -109,7 +109,8 @@ export function riseResultMs(
   const { isImmediate, isHotfix } = planRules(policy)
   const hotfixMs = isHotfix && isFirst ? settings.maxWarmUpMs : 0
   const limitMs = isImmediate ? hotfixMs : 2 * settings.extendedMs
-  return Math.min(riseWaitMs(rises, ageMs, settings), Math.max(0, limitMs - ageMs))
+  const pace = { ...rises, isBrief: isHotfix || !isFirst }
+  return Math.min(riseWaitMs(pace, ageMs, settings), Math.max(0, limitMs - ageMs))
 }
 
 /** Only windows with readings advance a program's analysis, and a rollout waits for it only so long. */

@@ -10,6 +10,7 @@ const timeout = 5 * MINUTE
 const release = { tag: 'release', quality: 'good', via: 'laptop', startMs: 8 * SECOND } as const
 const quick: ChainTerms = { gapMs: 2 * SECOND, isRegular: true, needsQuorum: true }
 const stall = { tag: 'stall', forMs: 600 * MINUTE } as const
+const crash = (pick: number) => ({ tag: 'break-app', pick, forMs: SECOND }) as const
 
 async function open(chain?: ChainTerms, terms: Partial<HardHistory> = {}) {
   const cluster = { maxUnavailable: 1, ...(chain && { chain }) }
@@ -38,7 +39,10 @@ test('a canary that stops signing after its pass keeps the others running, and g
   const stalled = running(2)
   t.is(stalled.length, 1)
   const listed = await faults()
-  t.alike(listed.flatMap((one) => one.stalled?.name ?? []), ['signed'])
+  t.alike(
+    listed.flatMap((one) => one.stalled?.name ?? []),
+    ['signed']
+  )
   t.ok(listed.some(({ waiting }) => waiting?.members[0]?.state === 'stalled'))
   t.absent(world.checker.releases[1]!.isHalted, 'it does not count against the release')
   await world.apply({ tag: 'hotfix' })
@@ -89,7 +93,6 @@ test('slow, irregular and keyless members upgrade, and none is listed', { timeou
 })
 
 test('only crashes beyond the limit stay on the record of a release', { timeout }, async (t) => {
-  const crash = (pick: number) => ({ tag: 'break-app', pick, forMs: SECOND }) as const
   const reboot = { tag: 'restart', isOrderly: false, downMs: 20 * SECOND, canary: false } as const
   const cases = [
     { steps: [crash(0), crash(0.3), crash(0.6)], members: 3 },
@@ -126,19 +129,23 @@ test('a hotfix is not blocked by members that fail as the version before it did'
   await passUntil(() => running(2).length === 4, 4 * MINUTE)
 })
 
-test('a member that its release cuts off goes back only before its pass', { timeout }, async (t) => {
-  for (const hasPassed of [false, true]) {
-    const { world, running, passUntil } = await open()
-    await world.apply(release)
-    await passUntil(() => running(2).length === (hasPassed ? 2 : 1))
-    const canary = world.online.find(({ name }) =>
-      world.trace.find((line) => line.endsWith('starts 2'))!.includes(`${name} `)
-    )!
-    canary.isCutOff = true
-    world.network.rewire()
-    await world.network.run(2 * MINUTE)
-    t.ok((await canary.node!.status()).faults?.isolated)
-    await world.network.run(3 * MINUTE)
-    t.alike([running(1).includes(canary), running(2).length], hasPassed ? [false, 2] : [true, 0])
+test(
+  'a member that its release cuts off goes back only before its pass',
+  { timeout },
+  async (t) => {
+    for (const hasPassed of [false, true]) {
+      const { world, running, passUntil } = await open()
+      await world.apply(release)
+      await passUntil(() => running(2).length === (hasPassed ? 2 : 1))
+      const canary = world.online.find(({ name }) =>
+        world.trace.find((line) => line.endsWith('starts 2'))!.includes(`${name} `)
+      )!
+      canary.isCutOff = true
+      world.network.rewire()
+      await world.network.run(2 * MINUTE)
+      t.ok((await canary.node!.status()).faults?.isolated)
+      await world.network.run(3 * MINUTE)
+      t.alike([running(1).includes(canary), running(2).length], hasPassed ? [false, 2] : [true, 0])
+    }
   }
-})
+)

@@ -6,7 +6,7 @@ const estimate = 'publisher/estimate/steps.js'
 export const estimateMutants: Readonly<Record<string, Mutant>> = {
   'estimate-blocks': {
     description: 'an estimate leaves out the wait for blocks',
-    edits: [[estimate, 'riseWaitMs(rises, ageMs, settings)', '0']],
+    edits: [[estimate, 'riseWaitMs(pace, ageMs, settings)', '0']],
     search: 'estimates'
   },
   'estimate-readings': {

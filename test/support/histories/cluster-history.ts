@@ -22,7 +22,13 @@ export function drawChainHistory(seed: number): HardHistory {
   const random = new SeededRandom(seed + 2 ** 25)
   const oneOf = <T>(list: readonly T[]): T => list[Math.floor(random.next() * list.length)]!
   const within = (seconds: number): number => Math.ceil(random.next() * seconds) * SECOND
-  const [servers, maxUnavailable] = oneOf([[3, 1], [4, 1], [4, 1], [5, 1], [7, 2]] as const)
+  const [servers, maxUnavailable] = oneOf([
+    [3, 1],
+    [4, 1],
+    [4, 1],
+    [5, 1],
+    [7, 2]
+  ] as const)
   const chain = {
     gapMs: oneOf([1, 1, 6, 30, 300]) * SECOND,
     isRegular: random.next() < 0.6,
@@ -31,7 +37,10 @@ export function drawChainHistory(seed: number): HardHistory {
     hasKeyless: random.next() < 0.25
   }
   const good = { tag: 'release', quality: 'good', via: 'laptop', startMs: 8 * SECOND } as const
-  const stalling = (): Hardship => ({ tag: 'release-stalling', ageMs: within(oneOf([1, 200, 900])) })
+  const stalling = (): Hardship => ({
+    tag: 'release-stalling',
+    ageMs: within(oneOf([1, 200, 900]))
+  })
   const stall = (): Hardship => ({
     tag: 'stall',
     pick: random.next(),

@@ -197,6 +197,9 @@ export class Cluster {
     if (counted.length < limit) return
     if (this.#undoesOutage(server, group)) return this.#world.count('an undo needs no turn')
     const names = counted.map(({ name }) => name).join()
-    checker.fail('availability', `${server.name} stops its healthy app, although ${names} is down or does no work`)
+    checker.fail(
+      'availability',
+      `${server.name} stops its healthy app, although ${names} is down or does no work`
+    )
   }
 }

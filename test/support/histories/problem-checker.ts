@@ -200,7 +200,9 @@ export class ProblemChecker {
       disk: checker.releases.some(({ wasBlocked, seq }) => wasBlocked && seq > (runs?.seq ?? 0)),
       waiting: isAnyHindered,
       stalled: (this.#hinderedMs.get(server) ?? 0) > recentMs,
-      quorum: network.hosts.filter((host) => host instanceof Server && memberApp(host).crashes > 0).length > 1,
+      quorum:
+        network.hosts.filter((host) => host instanceof Server && memberApp(host).crashes > 0)
+          .length > 1,
       canary: (isAnyHindered || hasAnyFailed) && subject === runs,
       behind: subject !== undefined && subject.seq >= (runs?.seq ?? 0) && subject !== runs
     }

@@ -2,7 +2,7 @@
  * Members that sign the blocks of a chain, and can stop signing while they stay healthy. It knows what each
  * really does, and uses none of the guard's code.
  */
-import { cached } from '../../../lib/core/base/once.ts'
+import { cached } from '../../../lib/core/base/memoize.ts'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { GroupPort } from '../../../lib/daemon/node/stop-guard/group-port.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'

@@ -116,7 +116,14 @@ export function judgeFailure(outage: Outage): GroupVerdict {
  * - `verdict`: Upswell itself, after a failed trial, a regression or a halt.
  * - `cut-off`: Upswell itself, on a canary without peers. The other members already count it as unavailable.
  */
-export type StopCause = 'forced' | 'manual' | 'manual-undo' | 'undo' | 'change' | 'verdict' | 'cut-off'
+export type StopCause =
+  | 'forced'
+  | 'manual'
+  | 'manual-undo'
+  | 'undo'
+  | 'change'
+  | 'verdict'
+  | 'cut-off'
 
 /**
  * - `free`: the stop needs no turn.

@@ -27,7 +27,7 @@ export interface Pace {
   readonly value: number | null
   /** Null until the first rise. */
   readonly roseMs: number | null
-  /** A histogram of the time spent in the gaps between rises; see `bucketOf`. */
+  /** A histogram of the time spent in the gaps between rises; see `boundMs`. */
   readonly spentMs: readonly number[]
   /** The last overdue gap. It may have been a fault, so it counts only once a similar one has followed. */
   readonly strayMs?: number
@@ -44,8 +44,8 @@ export interface Scrape {
   readonly healthyForMs: number
 }
 
-/** Bucket `n` has the gaps of up to √2ⁿ seconds. */
-const bucketOf = (gapMs: number): number => Math.max(0, Math.ceil(2 * Math.log2(gapMs / SECOND)))
+/** The longest gap that a bucket of the histogram takes. */
+const boundMs = (bucket: number): number => SECOND * Math.SQRT2 ** bucket
 const sum = (values: readonly number[]): number => values.reduce((total, one) => total + one, 0)
 
 export function withScrape(pace: Pace, { value, isGauge, nowMs, healthyForMs }: Scrape): Pace {
@@ -57,7 +57,8 @@ export function withScrape(pace: Pace, { value, isGauge, nowMs, healthyForMs }: 
   if (isStray) return { ...pace, value, roseMs: nowMs, strayMs: gapMs }
   // Halving lets the record follow a chain that changes its pace.
   const weight = sum(pace.spentMs) > DAY ? 0.5 : 1
-  const bucket = bucketOf(gapMs)
+  let bucket = 0
+  while (boundMs(bucket) < gapMs) bucket++
   const spentMs = Array.from(
     { length: Math.max(bucket + 1, pace.spentMs.length) },
     (_, index) => weight * (pace.spentMs[index] ?? 0) + (index === bucket ? gapMs : 0)
@@ -69,7 +70,7 @@ export function withScrape(pace: Pace, { value, isGauge, nowMs, healthyForMs }: 
 export function usualGapMs({ spentMs }: Pace): number {
   let leftMs = usualShare * sum(spentMs)
   const bucket = spentMs.findIndex((ms) => (leftMs -= ms) < 0)
-  return bucket < 0 ? Infinity : SECOND * Math.SQRT2 ** bucket
+  return bucket < 0 ? Infinity : boundMs(bucket)
 }
 
 function lateAfterMs(pace: Pace): number {
@@ -102,7 +103,10 @@ export function judgeWork(
   })
   const worst = stalled ?? late[0]
   if (worst !== undefined)
-    return { state: stalled ? 'stalled' : 'late', overdue: { name: worst.name, forMs: worst.forMs } }
+    return {
+      state: stalled ? 'stalled' : 'late',
+      overdue: { name: worst.name, forMs: worst.forMs }
+    }
   const isRising = readings.some(({ forMs }) => forMs < progressTimes.risingMs)
   return { state: isRising ? 'rising' : 'steady' }
 }

@@ -46,7 +46,11 @@ import type { ReleaseFacts } from '../state/release-facts.ts'
 import { markOf, type Run, type OwnEnrolment } from '../state/memory.ts'
 import { once } from '../../base/memoize.ts'
 import { isTooNew } from '../eligibility/operator-conditions.ts'
-import { awaitsHotfix, catchUpCandidates, missedReleases } from '../eligibility/intermediate-release.ts'
+import {
+  awaitsHotfix,
+  catchUpCandidates,
+  missedReleases
+} from '../eligibility/intermediate-release.ts'
 import { isNewer, runsNewerRelease } from '../outcome/release-queue.ts'
 import { wasInService } from '../outcome/in-service.ts'
 import { firstRelease } from './first-install.ts'

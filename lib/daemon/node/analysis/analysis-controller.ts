@@ -150,7 +150,6 @@ export class AnalysisController {
         port: services.peers,
         traffic: this.#traffic,
         store: this.#store,
-        maxGapOf: (name) => deps.stops?.work.usualGapOf(name) ?? Infinity,
         settledRelease: () =>
           this.isJudging || !this.#sampler.isRecording ? null : servingRelease(deps.executor.state)
       })
@@ -274,9 +273,8 @@ export class AnalysisController {
     const { attempt } = this.#store.canary
     this.#peers?.follow(attempt)
     if (attempt?.analysis.state !== 'regressed') return
-    const { release } = attempt
+    const [{ release }, isCutOff] = [attempt, attempt.analysis.finding?.kind === 'cut-off']
     if (executor.state.pointer?.release !== release) return
-    const isCutOff = attempt.analysis.finding?.kind === 'cut-off'
     if (goesBack(attempt.analysis, this.#context(attempt, await mayGoBack(this.#deps))))
       await executor.step({ tag: 'analysis', release, action: 'roll-back', isCutOff })
   }

@@ -32,7 +32,10 @@ import {
   isOutOfStep,
   type Enrolments
 } from '../../../core/rollout/analysis/checks/declared/progress-facts.ts'
-import { spanWindows } from '../../../core/rollout/analysis/checks/declared/readings.ts'
+import {
+  spanWindows,
+  type DeclaredReading
+} from '../../../core/rollout/analysis/checks/declared/readings.ts'
 import { slowestRises } from '../../../core/rollout/analysis/checks/declared/rise-pace.ts'
 import {
   trendsOf,
@@ -51,6 +54,7 @@ import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import { evictOldest } from '../../../core/base/collections.ts'
 import type { AnalysisStore } from '../analysis/analysis-store.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
+import type { WorkWatch } from '../stop-guard/work-watch.ts'
 import { PeerAsker, promptAnswersMs, type Subject, type TrendAnswer } from './peer-asker.ts'
 import type { PeerPort } from './peer-port.ts'
 import { PeerTestHealth } from './peer-test-health.ts'
@@ -75,6 +79,8 @@ interface PeerChecksDeps extends Pick<NodePorts, 'clock' | 'log'> {
   readonly store: Pick<AnalysisStore, 'canary' | 'save'>
   /** The running release; null while it, or a change of its variables, is being judged. */
   readonly settledRelease: () => string | null
+  /** Knows the usual time between two rises of a reading from single scrapes. */
+  readonly stops?: { readonly work: Pick<WorkWatch, 'usualGapOf'> } | null
   readonly onChange: () => void
 }
 
@@ -133,7 +139,7 @@ export class PeerChecks {
   /** How often the running release's slowest reading rises. */
   risePace(running: string): RisePace | null {
     const readings = declaredReadings(this.#declared.get(running) ?? null)
-    return slowestRises(readings, this.#deps.store.canary, running)
+    return slowestRises(this.#withGaps(readings), this.#deps.store.canary, running)
   }
 
   close(): void {
@@ -151,6 +157,7 @@ export class PeerChecks {
     return (
       declaration && {
         ...declaration,
+        readings: this.#withGaps(declaration.readings),
         ...this.#enrolments(release),
         faults: this.#faultsOf(previous)
       }
@@ -321,6 +328,13 @@ export class PeerChecks {
         .filter((one) => (one.hasPassed || passed.has(one.key)) === isUpgraded)
         .map(({ trends }) => trends)
     return { old: where(false), upgraded: where(true) }
+  }
+
+  #withGaps(readings: readonly DeclaredReading[]): readonly DeclaredReading[] {
+    return readings.map((one) => ({
+      ...one,
+      maxGapMs: this.#deps.stops?.work.usualGapOf(one.name) ?? Infinity
+    }))
   }
 
   #enrolments(release: string): Enrolments {

@@ -94,11 +94,15 @@ export class CanaryWatch {
       ([key, { state, work }]) => state === 'down' || idleRank(work) > 0 || hasCrashed(key)
     )
     const members = answers
-      .filter((entry) => ['available', 'next'].includes(entry[1].state) && !troubled.includes(entry))
+      .filter(
+        (entry) => ['available', 'next'].includes(entry[1].state) && !troubled.includes(entry)
+      )
       .map(([key]) => key)
     // The first member with a fix has shown whether it harms the others.
     const hex = toHex(fromZ32(release))
-    const isFirst = !answers.some(([key]) => hex.startsWith(services.pool.presence.get(key)?.running ?? '-'))
+    const isFirst = !answers.some(([key]) =>
+      hex.startsWith(services.pool.presence.get(key)?.running ?? '-')
+    )
     const excusesFailures = isFix(release) && (troubled.length > 0 || isInTrouble() || !isFirst)
     this.#before = { release, members, excusesFailures }
     await this.#deps.services.deployer.note(noteKey, json.stringify(noteFormat, this.#before))

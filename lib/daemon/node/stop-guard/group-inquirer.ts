@@ -176,10 +176,7 @@ export class GroupInquirer {
     onRequest(request)
   }
 
-  #stateFor(
-    { node, purpose }: GroupRequest,
-    own: OwnState
-  ): GroupAnswer['state'] {
+  #stateFor({ node, purpose }: GroupRequest, own: OwnState): GroupAnswer['state'] {
     const responder = { ...own, key: this.#key, inquiry: this.inquiry }
     const { state, inquiry } = answerRequest(responder, { key: toHex(node), purpose })
     if (this.#current !== null && inquiry !== null) this.#current.inquiry = inquiry

@@ -73,7 +73,9 @@ export class StopCauses {
 
   #factsOf(release: string): ReleaseFacts | undefined {
     const { authority, channel } = this.#deps
-    return channelReleases(authority.trustState, channel).findLast(({ id }) => toZ32(id) === release)
+    return channelReleases(authority.trustState, channel).findLast(
+      ({ id }) => toZ32(id) === release
+    )
   }
 
   #isForced(release: string): boolean {

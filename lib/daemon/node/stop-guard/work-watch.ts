@@ -43,9 +43,7 @@ const times = {
 /** A journal note, so that a restart of the daemon neither makes a stalled member look keyless nor hides crashes. */
 const noteKey = 'work'
 const noteFormat = json.struct({
-  paces: json.record(
-    json.struct({ pauseMs: json.number, spentMs: json.array(json.number) })
-  ),
+  paces: json.record(json.struct({ pauseMs: json.number, spentMs: json.array(json.number) })),
   lostQuorum: json.nullable(
     json.struct({ release: json.string, members: json.count, atMs: json.number })
   )
@@ -61,7 +59,10 @@ interface WorkWatchDeps {
   readonly limit: () => StopLimit | null
   readonly healthyForMs: () => number | undefined
   /** Sends one request to the group. */
-  readonly survey: (limit: StopLimit, receive: (key: string, work: WorkState | null) => void) => void
+  readonly survey: (
+    limit: StopLimit,
+    receive: (key: string, work: WorkState | null) => void
+  ) => void
   readonly onChange: () => void
 }
 
@@ -81,7 +82,11 @@ export class WorkWatch {
 
   constructor(deps: WorkWatchDeps) {
     this.#deps = deps
-    const note = json.parseOr(noteFormat, deps.services.deployer.notes.get(noteKey) ?? '', () => null)
+    const note = json.parseOr(
+      noteFormat,
+      deps.services.deployer.notes.get(noteKey) ?? '',
+      () => null
+    )
     for (const [name, { pauseMs, spentMs }] of Object.entries(note?.paces ?? {}))
       this.#paces.set(name, { spentMs, value: null, roseMs: this.#nowMs - pauseMs })
     this.#lostQuorum = note?.lostQuorum ?? null

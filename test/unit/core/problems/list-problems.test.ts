@@ -201,7 +201,12 @@ test('members that fail their health checks together are a problem only after an
   const failing = (forMs: number) =>
     ['a', 'b', 'c'].map((name) => {
       const faults = { app: { health: 'unwell', forMs }, ...errors(60) }
-      return makeRow(name, { release: name === 'a' ? 'two' : 'one', state: 'unhealthy', reason, faults })
+      return makeRow(name, {
+        release: name === 'a' ? 'two' : 'one',
+        state: 'unhealthy',
+        reason,
+        faults
+      })
     })
   for (const seconds of [0, 35, 55]) t.alike(list(null, ...failing(seconds * SECOND)), [])
   t.ok(list(null, ...failing(MINUTE)).length > 0)
@@ -209,14 +214,18 @@ test('members that fail their health checks together are a problem only after an
 
 test('a member that does no work is named, and no release is blamed', (t) => {
   const faults = { stalled: { name: 'signed', forMs: 2 * MINUTE } }
-  const [problem] = listProblems({ channels: [channelOf(null, [makeRow('a', { ...upgraded, faults })])] })
+  const [problem] = listProblems({
+    channels: [channelOf(null, [makeRow('a', { ...upgraded, faults })])]
+  })
   t.alike([problem?.kind, problem?.release, problem?.remedies[0]?.kind], ['stalled', null, 'logs'])
   t.ok(problem?.text.includes('the metric signed has not risen for 2 min'), problem?.text)
 })
 
 test('crashes that have cost the quorum stay listed while the node runs that release', (t) => {
   const faults = { lostQuorum: { release: 'two', members: 3 } }
-  t.ok(list('completed', makeRow('a', { ...upgraded, faults }))[0]?.includes('2.0.0 has crashed on 3'))
+  t.ok(
+    list('completed', makeRow('a', { ...upgraded, faults }))[0]?.includes('2.0.0 has crashed on 3')
+  )
   t.alike(list('aborted', makeRow('a', { release: 'one', faults })), [])
 })
 

@@ -294,9 +294,14 @@ export function delaysHotfix(analysis: Subject & { readonly isFirstNode: boolean
   const { state, declared, isFirstNode } = analysis
   if (awaitsPeers(analysis)) return true
   if (state !== 'measuring' || !isFirstNode || declared?.unconfirmed !== null) return false
+  // The level of a height adds nothing to its rise, and takes longer to measure.
+  const isSettled = ({ name, state: level }: ReadingCheck): boolean =>
+    level === 'pending'
+      ? declared.progress.some((one) => one.name === name && one.isGauge && one.hasRisen)
+      : level === 'passed' || level === 'shared'
   return (
     declared.standstill !== null ||
-    declared.readings.some((one) => one.state !== 'passed' && one.state !== 'shared') ||
+    !declared.readings.every(isSettled) ||
     declared.progress.some((one) => one.state === 'pending' && awaitsRise(one))
   )
 }

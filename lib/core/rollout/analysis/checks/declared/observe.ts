@@ -28,7 +28,13 @@ import {
 } from './checks.ts'
 import { awaitOldRise, awaitRise } from './missing-rise.ts'
 import { beginPeerCheck, isRoundDue, observeRound } from './peer-test.ts'
-import { collectFacts, unobserved, usualLagMs, wholePauseMs } from './progress-facts.ts'
+import {
+  collectFacts,
+  unobserved,
+  usualLagMs,
+  wholePauseMs,
+  type FactsWindow
+} from './progress-facts.ts'
 import { isLevel, judgeProgress, needsAnswers, type ProgressCheck } from './progress-verdict.ts'
 import {
   boundedGraceMs,
@@ -100,7 +106,9 @@ function withAnswers({ answers = noAnswers, durationMs, sample }: CheckWindow): 
 }
 
 /** Its sample is of the version that serves. */
-type DeclaredWindow = PeerAnswers & Omit<ReadingWindow, 'startGraceMs'>
+type DeclaredWindow = PeerAnswers &
+  Omit<ReadingWindow, 'startGraceMs'> &
+  Pick<FactsWindow, 'isBrief'>
 
 interface Regression {
   readonly finding: Finding
@@ -214,7 +222,8 @@ export function checkDeclared(
 ): Analysis {
   if (before.declared === null) return before
   const suspends = !isExempt(seen, context)
-  const window = suspends ? seen : { ...seen, trends: allTrends(seen) }
+  const isBrief = context.isHotfix || !before.isFirstNode
+  const window = { ...seen, isBrief, ...(!suspends && { trends: allTrends(seen) }) }
   const node = { ...before, isFollower: window.isFollower }
   const observed = observe({ ...before, declared: before.declared }, window, settings, (check) =>
     awaitRise(check, node, settings, context)

@@ -15,6 +15,7 @@ import {
 } from './peer-progress.ts'
 import { spanOf, type DeclaredReading } from './readings.ts'
 import {
+  briefSpanMs,
   hasAlwaysRisen,
   longPauseMs,
   standstillMs,
@@ -136,7 +137,7 @@ export function beginFacts(
   { blocks, earlier, ownMs = -Infinity, firstOtherMs, ...record }: ProgressRecord,
   settings: AnalysisSettings
 ): ProgressFacts | null {
-  const { name, bad, source, progress } = reading
+  const { name, bad, source, progress, maxGapMs } = reading
   const [isGauge, spanMs] = [source === 'gauge', spanOf(reading, settings)]
   if (bad === 'up' || source === 'ratio' || spanMs > settings.periodMs) return null
   const recorded = blocks.some(({ metrics }) => metrics.has(name)) ? record.movement : undefined
@@ -153,7 +154,8 @@ export function beginFacts(
   const basis = progress === true ? 'declared' : isRegular ? 'regular' : 'guessed'
   // The present pause of known progress says nothing about its usual pace.
   const paced = basis === 'guessed' ? blocks : withoutLatest(blocks, earlierPauseMs - blockMs / 2)
-  const usual = usualProgress({ name, isGauge, isDeclared: progress === true }, movement, paced)
+  const subject = { name, isGauge, isDeclared: progress === true, maxGapMs }
+  const usual = usualProgress(subject, movement, paced)
   if (usual === null) return null
   // The record of a pause begins anew with each version, and this may be a second try at a fix.
   const beganWithRise = (list.at(-1)?.atMs ?? 0) >= movement.seenMs - earlierPauseMs - spanMs
@@ -231,6 +233,8 @@ export function isOutOfStep(
 }
 
 export interface FactsWindow {
+  /** Whether `briefSpanMs` applies. */
+  readonly isBrief?: boolean
   readonly durationMs: number
   readonly sample: Sample
   /** Those of other nodes; null until they have had time to answer. */
@@ -262,8 +266,12 @@ function withStanding(facts: ProgressFacts, { progress, record }: FactsWindow): 
   return { ...facts, standing, hadStopped }
 }
 
-function withValue(before: ProgressFacts, { durationMs, sample }: FactsWindow): ProgressFacts {
-  const { name, isGauge, spanMs, graceMs } = before
+function withValue(
+  before: ProgressFacts,
+  { durationMs, sample, isBrief }: FactsWindow
+): ProgressFacts {
+  const { name, isGauge, graceMs } = before
+  const spanMs = isBrief === true ? briefSpanMs(before.spanMs, before.usual) : before.spanMs
   const value = meanOf(readingsOf(sample, name))
   const base = isGauge ? before.value : 0
   const change = value === null || base === null ? 0 : changeOf(base, value)

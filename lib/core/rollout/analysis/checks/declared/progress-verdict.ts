@@ -4,6 +4,7 @@ import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import type { OtherNodes } from './peer-progress.ts'
 import { hasNeverRisen, wholePauseMs, type ProgressFacts } from './progress-facts.ts'
 import {
+  briefSpanMs,
   countMax,
   falseAlarmOneIn,
   pauseLimitMs,
@@ -32,6 +33,8 @@ export interface Circumstances {
   /** False if anyone can join the network, and so claim to have advanced. */
   readonly areTrusted: boolean
   readonly isFirstNode: boolean
+  /** Whether `briefSpanMs` applies. */
+  readonly isBrief?: boolean
   /** The grace time after a start, going by what other nodes needed on this release. */
   readonly startGraceMs: number
 }
@@ -58,13 +61,14 @@ export function judgeProgress(
   const { usual, basis, ageMs, pauseMs, spanMs, graceMs, hasRisen, lag } = check
   if (others !== null && hasStalled(check, others, circumstances, settings)) return 'failed'
   if (usual.kind === 'constant' && lag === null) return 'passed'
-  const isRising = hasRisen && lag === null && pauseMs < Math.max(spanMs, 3 * usual.gapMs)
+  const recentMs = circumstances.isBrief === true ? briefSpanMs(spanMs, usual) : spanMs
+  const isRising = hasRisen && lag === null && pauseMs < Math.max(recentMs, 3 * usual.gapMs)
   if (isRising) return ageMs >= check.passFromMs ? 'passed' : 'pending'
   const isOver = check.state === 'unknown' || hasWaited(check, others, circumstances, settings)
   const isTooLong = wholePauseMs(check) >= standstillMs(check)
   // Nodes that have duties of their own often share a short pause by chance.
-  const isBrief = check.standing?.wasTrailing === true && wholePauseMs(check) < settings.periodMs
-  if (check.isPauseShared && usual.kind === 'rising' && (isTooLong || (isOver && !isBrief))) {
+  const isByChance = check.standing?.wasTrailing === true && wholePauseMs(check) < settings.periodMs
+  if (check.isPauseShared && usual.kind === 'rising' && (isTooLong || (isOver && !isByChance))) {
     if (basis !== 'guessed') return 'shared'
     if (ageMs >= graceMs) return 'unknown'
   }

@@ -18,6 +18,8 @@ export interface DeclaredReading {
   readonly intervalMs: number
   /** Whether it must keep rising. Without the key, the node goes by the reading's record. */
   readonly progress?: boolean | undefined
+  /** A bound on the usual time between its rises. It comes from single scrapes, which show shorter gaps than windows. */
+  readonly maxGapMs?: number
 }
 
 export interface Slice {

@@ -7,7 +7,7 @@ import type { Canary } from '../../driver.ts'
 import { hasMoved } from './progress-facts.ts'
 import type { ProgressCheck } from './progress-verdict.ts'
 import { spanOf, type DeclaredReading } from './readings.ts'
-import { usualProgress } from './usual-progress.ts'
+import { briefSpanMs, usualProgress } from './usual-progress.ts'
 
 /** What an app is assumed to need to find its peers. */
 const findPeersMs = 15 * SECOND
@@ -20,11 +20,11 @@ export function slowestRises(
 ): RisePace | null {
   const isJudged = attempt?.release === running && attempt.analysis.state === 'measuring'
   const checks = (isJudged && attempt.analysis.declared?.progress) || []
-  const paces = readings.flatMap(({ name, bad, source, progress, intervalMs }) => {
+  const paces = readings.flatMap(({ name, bad, source, progress, intervalMs, maxGapMs }) => {
     const movement = movements?.get(name)
     if (movement === undefined || bad === 'up' || source === 'ratio' || progress === false)
       return []
-    const subject = { name, isGauge: source === 'gauge', isDeclared: progress === true }
+    const subject = { name, isGauge: source === 'gauge', isDeclared: progress === true, maxGapMs }
     const check = checks.find((one) => one.name === name)
     const usual = check?.usual ?? usualProgress(subject, movement, samplesOf(history, running))
     if (usual === null || usual.kind === 'constant') return []
@@ -45,11 +45,16 @@ function awaitedRises(check: ProgressCheck | undefined): Pick<RisePace, 'awaited
  * The mean time until a version that has run for `ageMs` has shown its progress. It needs one rise, the
  * time that counts as catching up, and a second rise. The time since the last rise says nothing about the next.
  */
-export function riseWaitMs(rises: RisePace, ageMs: number, settings: AnalysisSettings): number {
+export function riseWaitMs(
+  rises: RisePace & { readonly isBrief: boolean },
+  ageMs: number,
+  settings: AnalysisSettings
+): number {
   const { gapMs, awaited, fromMs } = rises
   const spanMs = spanOf(rises, settings)
   if (awaited === 0 || spanMs > settings.periodMs) return 0
   if (awaited === 1) return Math.max(0, fromMs - ageMs) + gapMs
   const firstMs = Math.max(ageMs, findPeersMs) + gapMs
-  return firstMs - ageMs + Math.max(spanMs, Math.min(firstMs, settings.maxWarmUpMs)) + gapMs
+  const catchUpMs = rises.isBrief ? briefSpanMs(spanMs, rises) : spanMs
+  return firstMs - ageMs + Math.max(catchUpMs, Math.min(firstMs, settings.maxWarmUpMs)) + gapMs
 }

@@ -1,5 +1,5 @@
 /** Whether a reading shows progress on this node, and which pauses are usual for it. */
-import { HOUR, MINUTE } from '../../../../base/units.ts'
+import { HOUR, MINUTE, SECOND } from '../../../../base/units.ts'
 import { blockMs } from '../../baseline.ts'
 import type { Sample } from '../../sample.ts'
 import { exp, ln } from '../../sequential-test.ts'
@@ -55,11 +55,12 @@ interface Subject {
   readonly name: string
   readonly isGauge: boolean
   readonly isDeclared: boolean
+  readonly maxGapMs?: number | undefined
 }
 
 /** Null if an undeclared reading does not only rise. `blocks` are the old version's. */
 export function usualProgress(
-  { name, isGauge, isDeclared }: Subject,
+  { name, isGauge, isDeclared, maxGapMs = Infinity }: Subject,
   movement: Movement,
   blocks: readonly Sample[]
 ): UsualProgress | null {
@@ -71,7 +72,7 @@ export function usualProgress(
   const found = isDeclared ? declaredKind(rises) : guessed
   if (found === null) return null
   const kind = found === 'rising' && meanMs > slowestGapMs ? 'unproven' : found
-  const gapMs = Math.min(meanMs, gapFromRegularity(meansOf(blocks, name), isGauge))
+  const gapMs = Math.min(meanMs, maxGapMs, gapFromRegularity(meansOf(blocks, name), isGauge))
   return { kind, gapMs, gaps: list.length, longestPauseMs }
 }
 
@@ -120,6 +121,17 @@ function gapFromRegularity(means: readonly number[], isGauge: boolean): number {
   if (amounts.length < minRegularBlocks || mean <= 0) return Infinity
   const variance = amounts.reduce((sum, amount) => sum + (amount - mean) ** 2, 0) / amounts.length
   return (3 * blockMs * variance) / mean ** 2
+}
+
+/** A quick reading shows that it keeps rising in this many gaps, but not in less time than this. */
+const briefSpan = { gaps: 6, leastMs: 30 * SECOND }
+
+/** Replaces `spanMs` as the time of catching up, except on the first node of a release that is no hotfix. */
+export function briefSpanMs(
+  spanMs: number,
+  { gapMs, gaps }: Pick<UsualProgress, 'gapMs' | 'gaps'>
+): number {
+  return gaps === 0 ? spanMs : Math.min(spanMs, Math.max(briefSpan.leastMs, briefSpan.gaps * gapMs))
 }
 
 /** A pause of this length is far longer than any before. */
