@@ -77,6 +77,8 @@ export interface AnalysisRow extends Row<
   readonly fault: Fault
 }
 
+export const untestableRow = 'finding-without-rollback'
+
 const whileNewVersionServes: readonly AnalysisRow[] = [
   {
     name: 'both-measure-worse',
@@ -153,28 +155,12 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
       'A new route fails again, but it has also worked and may need a service that comes and goes, so the node blocks the rollout and asks the signers.'
   },
   {
-    name: 'gross-without-rollback',
-    when: { signal: 'requests', oldVersion: 'untestable', isGross: true },
-    action: 'ask',
-    fault: 'unknown',
-    explanation:
-      'Requests fail, but the node cannot roll back to rule out an outage, so it blocks the rollout and asks the signers.'
-  },
-  {
     name: 'errors-in-hotfix',
     when: { signal: 'requests', oldVersion: 'untested', isHotfix: true, mayBeUsual: true },
     action: 'ask',
     fault: 'unknown',
     explanation:
       'Some requests fail, which may be usual, and a hotfix replaces a harmful version, so the node keeps the hotfix and asks the signers.'
-  },
-  {
-    name: 'new-paths-without-rollback',
-    when: { signal: 'new-paths', oldVersion: 'untestable' },
-    action: 'ask',
-    fault: 'unknown',
-    explanation:
-      'The node cannot roll back to see whether the previous version fails such paths too, so it blocks the rollout and asks the signers.'
   },
   {
     name: 'resource-use',
@@ -201,13 +187,17 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     fault: 'unknown',
     explanation: 'The finding may be intended, so the node blocks the rollout and asks the signers.'
   },
+  // An outage causes errors too, of any share and for any time.
   {
-    name: 'output-without-rollback',
-    when: { signal: ['error-lines', 'connections', ...guessedSignals], oldVersion: 'untestable' },
+    name: untestableRow,
+    when: {
+      signal: ['requests', 'new-paths', 'error-lines', 'connections', ...guessedSignals],
+      oldVersion: 'untestable'
+    },
     action: 'ask',
     fault: 'unknown',
     explanation:
-      'The node cannot roll back to compare the output, so it blocks the rollout and asks the signers.'
+      'The node cannot roll back to rule out an outage or an old fault, so it blocks the rollout and asks the signers.'
   },
   {
     name: 'lasting-without-rollback',

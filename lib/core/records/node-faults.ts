@@ -19,6 +19,9 @@ export type PartFault = {
 /** The report that withdraws a pass comes only after the rollback, so `testing` is among them. */
 const suspendingSteps = ['failing', 'worse', 'waiting', 'testing']
 
+/** The steps of a member that has rolled back, and has found that the old version works. */
+export const confirmingSteps: readonly string[] = ['works', 'retrying', 'retesting', 'failed']
+
 /** Whether a node lists a gross failure or a worse reading with a release. */
 export function suspendsPass({ turn, finding }: NodeFaults, release: string): boolean {
   if (turn?.release !== release) return false

@@ -89,8 +89,7 @@ export function beginTrialAnalysis(
   return beginAnalysis(null, baseline, settings, {
     isFirstStage: false,
     isFirstNode: false,
-    // One attempt decides, so where a baseline exists, the test that allows for a slow start is enough.
-    inputs: { verifies, isCompared: !isMeasurable(baseline, settings) },
+    inputs: { verifies, isCompared: true },
     states: {
       outputs: beginOutputChecks(samplesOf(usage, installed), true),
       activity: beginActivityCheck(samplesOf(activities, installed), settings)
@@ -105,7 +104,8 @@ export function trialOutcome(analysis: Analysis, settings: AnalysisSettings): Tr
   if (activity !== null && (activity.ageMs < slowStartMs || isIdlenessUndecided(activity)))
     return 'pending'
   const isCalm = outputs.every(({ ageMs, rises, lines }) => ageMs >= quietMs && rises + lines === 0)
-  return hasPassed(analysis) && isCalm ? 'passed' : 'pending'
+  const hasHadTime = analysis.ageMs >= quietMs || analysis.baseline.requests === 0
+  return hasPassed(analysis) && isCalm && hasHadTime ? 'passed' : 'pending'
 }
 
 /** For an analysis that has regressed, and has since watched the previous values. */

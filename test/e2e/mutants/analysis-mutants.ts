@@ -219,7 +219,11 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   'analysis-watch': {
     description: 'a regression after the result is not noticed',
     edits: [
-      [measuring, 'findRegression(sinceOnset(analysis), signals, settings) ?? analysis', 'analysis']
+      [
+        measuring,
+        'findRegression(sinceOnset(analysis), signals, window, settings) ?? analysis',
+        'analysis'
+      ]
     ],
     search: 'late-rise'
   }

@@ -24,12 +24,17 @@ export interface Incident extends Period {
   readonly endsWithRestart?: boolean
 }
 
+export const failureKinds = ['5xx', '4xx', 'hang', 'loop'] as const
+export type FailureKind = (typeof failureKinds)[number]
+
 export interface Build {
   readonly name: string
   /** The pages that no longer fail, by an old fault or in an incident. */
   readonly repairs: readonly string[]
   /** The share of requests that it fails, by path. */
   readonly breaks: Readonly<Record<string, number>>
+  /** By default with a server error. */
+  readonly breaksBy?: FailureKind
   /** The ages of its process at which it does so; by default all. */
   readonly breaksAt?: Period
   readonly hasNewPage: boolean
@@ -62,7 +67,7 @@ export interface Demand {
   readonly perSecond: number
   readonly exists: boolean
   readonly failing: number
-  readonly hangs: boolean
+  readonly failsBy: FailureKind
 }
 
 const always: Period = { fromMs: -Infinity, toMs: Infinity }
@@ -179,12 +184,12 @@ export function demandOn(
         perSecond,
         exists,
         failing: exists ? Math.max(breaks[path] ?? 0, ...causes) : 0,
-        hangs: !isRepaired && hits.some(({ hangs }) => hangs)
+        failsBy: !isRepaired && hits.some(({ hangs }) => hangs) ? 'hang' : (build.breaksBy ?? '5xx')
       }
     })
   if (crawler === null || !isDuring(crawler, nowMs)) return demand
   if (Math.floor(Math.abs(nowMs) / crawler.burstMs) % 2 === 1) return demand
   const { perSecond, hitsOldBug } = crawler
   const failing = hitsOldBug ? 1 : 0
-  return [...demand, { path: '/wp-admin/ID', perSecond, exists: false, failing, hangs: false }]
+  return [...demand, { path: '/wp-admin/ID', perSecond, exists: false, failing, failsBy: '5xx' }]
 }

@@ -41,7 +41,6 @@ export function playClients(seed: number): Judgement & { readonly node: ServingN
   const traffic = drawTraffic(seed)
   const { inService, unproven, release } = traffic
   const node = new ServingNode(traffic, seed)
-  node.namesPaths = seed % 2 === 0
   node.serveUntil(-(unproven?.forMs ?? 0))
   if (unproven !== null) node.install(unproven).serveUntil(0)
   const before = node.running

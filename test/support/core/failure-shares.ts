@@ -1,7 +1,17 @@
 /** A worse release never fares better: a sweep over the share of failures, for drawn apps and plans. */
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
-import { Draws, type Build, type Traffic } from './client-traffic.ts'
+import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
+import { analysisSettings } from '../../../lib/core/rollout/plan/analysis-settings.ts'
+import { observeTraffic } from '../../../lib/core/rollout/analysis/driver.ts'
+import { checkRollback } from '../../../lib/core/rollout/analysis/checks/requests/rollback-check.ts'
+import {
+  beginTrialAnalysis,
+  trialOutcome,
+  trialSettings,
+  variablesContext
+} from '../../../lib/core/variables/trial-analysis.ts'
+import { Draws, failureKinds, type Build, type Traffic } from './client-traffic.ts'
 import { ServingNode } from './serving-node.ts'
 
 const shares = [0.02, 0.08, 0.2, 0.4, 0.55, 0.8, 1]
@@ -17,58 +27,121 @@ function drawApp(seed: number) {
     baseline: oneOf([0, 30, 3_000]),
     failing: oneOf([paths, paths, ['/orders']]),
     onsetMs: oneOf([0, 0, 5 * MINUTE, 25 * MINUTE]),
-    plan: oneOf([{}, { plan: 'small' }, { stages: [{ share: 100, bake: '1h' }] }])
+    plan: oneOf([{}, { plan: 'small' }, { stages: [{ share: 100, bake: '1h' }] }]),
+    kind: failureKinds[seed % failureKinds.length]!,
+    change: 'release' as keyof typeof changes
   }
 }
 
 type App = ReturnType<typeof drawApp>
 
 /** The shares of requests that fail: on the release, on both versions, and during an outage. */
-function play(app: App, { broken = 0, usual = 0, outage = 0, outageMs = 0 }): ServingNode {
+function install(app: App, { broken = 0, usual = 0, outage = 0, outageMs = 0 }): ServingNode {
   const { perSecond, failing, onsetMs: fromMs } = app
   const breaks = Object.fromEntries(failing.map((path) => [path, broken]))
   const traffic: Traffic = {
     historyMs: (SECOND * app.baseline) / perSecond,
     pages: paths.map((path) => ({ ...always, path, perSecond: perSecond / 3, failing: usual })),
     newPage: { ...always, path: '/export', perSecond: 0, failing: 0, isLinked: true },
-    incidents: [{ fromMs, toMs: fromMs + outageMs, paths: failing, failing: outage, hangs: false }],
+    incidents: [
+      {
+        fromMs,
+        toMs: fromMs + outageMs,
+        paths: failing,
+        failing: outage,
+        hangs: app.kind === 'hang'
+      }
+    ],
     crawler: null,
     inService,
     unproven: null,
-    release: { ...inService, name: 'release', breaks, breaksAt: { fromMs, toMs: Infinity } }
+    release: {
+      ...inService,
+      name: 'release',
+      breaks,
+      breaksAt: { fromMs, toMs: Infinity },
+      ...(broken > 0 && { breaksBy: app.kind })
+    }
   }
   const node = new ServingNode(traffic, app.seed, readPolicyFile(app.plan, { nodes: 3 }).policy)
   node.serveUntil(0)
-  node.install(traffic.release).serveUntil(4 * HOUR, () => node.isFinished)
+  return node.install(traffic.release)
+}
+
+function play(...args: Parameters<typeof install>): ServingNode {
+  const node = install(...args)
+  node.serveUntil(4 * HOUR, () => node.isFinished)
   return node
+}
+
+/** Each returns when it has stopped what the node has just installed, or Infinity if that passes. */
+const changes = {
+  release(node: ServingNode): number {
+    node.serveUntil(4 * HOUR, () => node.isFinished)
+    return node.result === 'failed' ? node.switches[1]!.atMs : Infinity
+  },
+
+  rollback(node: ServingNode): number {
+    for (const windows = []; ;) {
+      windows.push(node.serve(10 * SECOND))
+      const { kind } = checkRollback(node.canary.attempt!.analysis, windows, node.nowMs)
+      if (kind !== 'pending') return kind === 'breaks' ? node.nowMs : Infinity
+    }
+  },
+
+  variables(node: ServingNode): number {
+    const settings = trialSettings(analysisSettings(compilePlan('auto', { nodes: 3 })))
+    const analysis = beginTrialAnalysis(node.canary, [inService.name], settings)
+    let attempt = { release: inService.name, previous: 'none', id: 1, analysis }
+    while (trialOutcome(attempt.analysis, settings) === 'pending') {
+      const samples = new Map([[inService.name, node.serve(settings.windowMs)]])
+      const window = { durationMs: settings.windowMs, samples, context: variablesContext }
+      attempt = observeTraffic(attempt, window, settings)
+    }
+    return trialOutcome(attempt.analysis, settings) === 'failed' ? node.nowMs : Infinity
+  }
 }
 
 /** For each share, the median time from the onset to the first rollback of a release that is stopped. */
 function stopTimesMs(app: App, runs: number): readonly number[] {
   return shares.map((broken) => {
     const times = Array.from({ length: runs }, (_, run) => {
-      const { switches, result } = play({ ...app, seed: app.seed + 1_000 * run }, { broken })
-      return result === 'failed' ? switches[1]!.atMs - app.onsetMs : Infinity
+      const node = install({ ...app, seed: app.seed + 1_000 * run }, { broken })
+      return changes[app.change](node) - app.onsetMs
     })
     return times.toSorted((a, b) => a - b)[runs >> 1]!
   })
+}
+
+/** Clients cause a 4xx too, so only a baseline shows that it is new, and only for most requests of a page. */
+function mustShow({ kind, baseline, failing, change }: App, share: number): boolean {
+  // A rollback may lack routes, and has no test of the other version that could give it a baseline.
+  if (change === 'rollback' && (kind === '4xx' || baseline < 50)) return false
+  // New values are judged on the routes that are known to have worked.
+  if (change === 'variables' && baseline === 0) return false
+  if (kind === '4xx') return baseline > 50 && share > 0.6
+  return share * failing.length >= 0.1 * paths.length
 }
 
 function brokenRules(app: App, timesMs: readonly number[]): readonly string[] {
   return shares.flatMap((share, index) => {
     const [ms = 0, milderMs = Infinity] = [timesMs[index], timesMs[index - 1]]
     const at = `at ${share}, with ${timesMs.map((one) => one / SECOND).join(', ')} s`
-    if (share * app.failing.length >= 0.1 * paths.length && ms > 15 * MINUTE)
-      return `too late ${at}`
+    if (mustShow(app, share) && ms > 15 * MINUTE) return `too late ${at}`
     // The watch's windows last a minute.
-    if (ms > 1.25 * milderMs + MINUTE) return `later than a milder release ${at}`
-    return share > 0.4 && milderMs > 2 * ms + MINUTE ? `a step ${at}` : []
+    // One attempt decides about variables, so a start that fails few requests may use the longest warm-up.
+    const isWarmingUp = app.change === 'variables' && share <= 0.2 && ms <= 6 * MINUTE
+    if (ms > 1.25 * milderMs + MINUTE && !isWarmingUp) return `later than a milder release ${at}`
+    return mustShow(app, shares[index - 1] ?? 0) && share > 0.4 && milderMs > 2 * ms + MINUTE
+      ? `a step ${at}`
+      : []
   })
 }
 
 /** Each of these returns the rule that the seed's app breaks, or null. */
-export function playBadReleases(seed: number): string | null {
-  const app = drawApp(seed)
+export function playBadReleases(seed: number, change: App['change'] = 'release'): string | null {
+  // Only a release is watched after its result.
+  const app = { ...drawApp(seed), change, ...(change !== 'release' && { onsetMs: 0 }) }
   if (brokenRules(app, stopTimesMs(app, 1)).length === 0) return null
   // More runs tell a counterexample from chance.
   const [broken] = brokenRules(app, stopTimesMs(app, 7))
@@ -99,6 +172,7 @@ export function playPartialOutage(seed: number): string | null {
 export function playLateRise(seed: number): string | null {
   const app = {
     ...drawApp(seed),
+    kind: '5xx' as const,
     perSecond: 30,
     baseline: 3_000,
     failing: paths,

@@ -20,7 +20,7 @@ import { RouteTable } from '../../../lib/host/launcher/measure/route-table.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { binomial } from '../../../lib/publisher/sim/traffic-model.ts'
 import { defaultContext as context } from './analysis.ts'
-import { demandOn, type Build, type Traffic } from './client-traffic.ts'
+import { demandOn, type Build, type FailureKind, type Traffic } from './client-traffic.ts'
 import { blockReasonOf } from '../../../lib/core/rollout/analysis/checks/list.ts'
 
 export interface Switch {
@@ -33,12 +33,23 @@ const idleWindowMs = 30 * SECOND
 /** The time for which the answers are taken to be the same. */
 const stepMs = 10 * SECOND
 
+/** What the launcher counts for so many visits. A client follows a loop 20 times, and the first step looks harmless. */
+const failureCounts: Record<FailureKind, (visits: number) => Partial<RouteCounts>> = {
+  '5xx': (failures) => ({ failures }),
+  '4xx': (refusals) => ({ refusals }),
+  hang: (unanswered) => ({ unanswered }),
+  loop: (visits) => ({
+    successes: visits,
+    redirects: visits,
+    failures: 19 * visits,
+    latency: [visits]
+  })
+}
+
 export class ServingNode {
   canary = driver.emptyCanary
   nowMs: number
   running: Build
-  /** False for a launcher before 0.34.0, which does not name the paths that have never worked. */
-  namesPaths = true
   readonly switches: Switch[] = []
   readonly trace: string[] = []
   readonly passedAttempts: number[] = []
@@ -87,7 +98,7 @@ export class ServingNode {
       const windowMs =
         (attempt && driver.nextWindowMs(attempt.analysis, this.#settings)) ?? idleWindowMs
       const durationMs = Math.min(windowMs, untilMs - this.nowMs)
-      const samples = new Map([[this.running.name, this.#serve(durationMs)]])
+      const samples = new Map([[this.running.name, this.serve(durationMs)]])
       const window = { durationMs, samples, context }
       const next = attempt && driver.observeTraffic(attempt, window, this.#settings)
       this.canary = { ...driver.recordWindow(this.canary, window, this.nowMs), attempt: next }
@@ -117,7 +128,7 @@ export class ServingNode {
   }
 
   /** Names the routes as the launcher does, from one request for each path and outcome. */
-  #serve(durationMs: number) {
+  serve(durationMs: number) {
     const routes: Record<string, RouteCounts> = {}
     const add = (name: string, counts: RouteCounts): void =>
       void (routes[name] = addRouteCounts(routes[name] ?? emptyRoute, counts))
@@ -133,11 +144,10 @@ export class ServingNode {
         if (rest > 0 && demand.exists)
           add(this.#table.learn(key, 0)!.name, { ...emptyRoute, successes: rest, latency: [rest] })
         else if (rest > 0) add(unmatchedRoute, { ...emptyRoute, refusals: rest })
-        const counts = { ...emptyRoute, [demand.hangs ? 'unanswered' : 'failures']: failed }
+        const counts = { ...emptyRoute, ...failureCounts[demand.failsBy](failed) }
         if (failed === 0) continue
         const name = `GET ${demand.path.replace('ID', ':id')}`
-        const paths =
-          demand.hangs || !this.namesPaths ? {} : { [name]: { failures: failed, refusals: 0 } }
+        const paths = counts.failures ? { [name]: { failures: counts.failures, refusals: 0 } } : {}
         const route = this.#table.find(key)
         add(route?.name ?? unmatchedRoute, route ? counts : { ...counts, paths })
       }

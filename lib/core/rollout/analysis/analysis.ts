@@ -113,6 +113,8 @@ export interface AnalysisWindow {
   readonly durationMs: number
   readonly old: Sample
   readonly new: Sample
+  /** Whether other members have already confirmed a regression, so that the node needs no proof of its own. */
+  readonly isConfirmed?: () => boolean
 }
 
 export function enter(analysis: Analysis, state: AnalysisState): Analysis {

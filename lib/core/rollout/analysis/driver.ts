@@ -57,6 +57,7 @@ import {
 import { recordUsage, type Usage } from './usage.ts'
 import type { AttemptStart, CheckWindow } from './checks/check.ts'
 import type { PeerAnswers } from './checks/declared/answers.ts'
+import { isConfirmedElsewhere, noMembers } from './turns.ts'
 
 export interface Upgrade {
   readonly release: string
@@ -306,6 +307,7 @@ function runChecks(attempt: Attempt, traffic: JudgedWindow, settings: AnalysisSe
     jobRuns: traffic.jobRuns?.filter(({ release }) => release === serving) ?? [],
     hasOldWorkers: traffic.hasOldWorkers === true,
     answers: traffic.answers,
+    isConfirmed: () => isConfirmedElsewhere(analysis, traffic.context.members?.() ?? noMembers),
     context: traffic.context
   }
   return analysis.finding === null

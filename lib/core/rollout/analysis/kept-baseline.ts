@@ -18,8 +18,8 @@ import {
 import { printsMore } from './checks/processes/error-output.ts'
 import { isMeasurable } from './checks/requests/measuring.ts'
 import type { Sample } from './sample.ts'
-import { isBeyondLimit, isClearlyBeyond } from './sequential-test.ts'
-import { minBadRequests, type Signal } from './checks/requests/signal.ts'
+import { isBeyondLimit } from './sequential-test.ts'
+import { isClearlyWorse, type Signal } from './checks/requests/signal.ts'
 import { signalsFor } from './checks/requests/signals.ts'
 import { blockReasonOf } from './checks/list.ts'
 import { hasEnoughUsage, type Usage } from './usage.ts'
@@ -182,6 +182,5 @@ export function earlierFaultsOf(
 
 function isWorse(signal: Signal, sample: Sample): boolean {
   const observed = signal.observe(sample)
-  if (signal.duringWarmUp === 'all') return isBeyondLimit(observed)
-  return observed.bad >= minBadRequests && isClearlyBeyond(observed)
+  return signal.duringWarmUp === 'all' ? isBeyondLimit(observed) : isClearlyWorse(observed)
 }

@@ -22,8 +22,7 @@ import { userOutcomes } from './routes.ts'
 import type { Diagnosis } from '../../records/diagnosis.ts'
 import type { Attempt } from './driver.ts'
 import { worstRoute } from './checks/requests/words.ts'
-import { isClearlyBeyond } from './sequential-test.ts'
-import { minBadRequests, type Signal } from './checks/requests/signal.ts'
+import { isClearlyWorse, type Signal } from './checks/requests/signal.ts'
 import { overall, signalsOf } from './checks/requests/signals.ts'
 import { isSameFinding } from './finding.ts'
 
@@ -91,11 +90,7 @@ const recheckWindows = 3.5
 /** The first signal that is clearly beyond its limit in this attempt so far, warm-up included. */
 function suspectedSignal(analysis: Analysis, settings: AnalysisSettings): Signal | null {
   if (analysis.state !== 'measuring') return null
-  const isWorse = (signal: Signal): boolean => {
-    const observed = overall(signal, analysis)
-    return observed.bad >= minBadRequests && isClearlyBeyond(observed)
-  }
-  return signalsOf(analysis, settings).find(isWorse) ?? null
+  return signalsOf(analysis, settings).find((one) => isClearlyWorse(overall(one, analysis))) ?? null
 }
 
 /** Whether the time in which any version may be slow has passed. Timers are not exact. */
@@ -120,8 +115,7 @@ export function looksWorseAfterRollback(analysis: Analysis, settings: AnalysisSe
   const signal = signalsOf(analysis, settings).find(
     (one) => isSameFinding(one.finding, finding) && one.route === route
   )
-  const observed = signal?.observe(control)
-  return observed !== undefined && observed.bad >= minBadRequests && isClearlyBeyond(observed)
+  return signal !== undefined && isClearlyWorse(signal.observe(control))
 }
 
 /** The route behind the attempt's finding or doubt. Without `settings`, nothing is doubted. */

@@ -34,13 +34,13 @@ export function followQuestion(
   return { ...analysis, decidedBy: name, question: { text, isGuess: true, ageMs, limitMs } }
 }
 
-function reasonOf({ replaced }: Analysis, context: AnalysisContext): string {
+function reasonOf({ replaced, finding }: Analysis, context: AnalysisContext): string {
   if (replaced === undefined || context.isOldVersionNoBetter !== true) {
     if (context.hasReturnedOnNewRoutes === true)
       return 'on a new route that has also worked, so that a service may be at fault'
     if (context.isHotfix && context.mayBeUsual === true)
       return 'and the node does not go back from a hotfix to see whether that is usual'
-    return context.isGross === true
+    return context.isGross === true || finding?.kind !== 'new-paths'
       ? 'and the node cannot roll back to test the previous version'
       : 'which a crawler can cause too'
   }

@@ -56,6 +56,12 @@ export function lostOf({ failures, unanswered, late }: RouteCounts): number {
   return failures + Math.max(0, unanswered - late)
 }
 
+/** In one incident, a version with a timeout answers with an error, and one without does not answer. */
+export function withHangsAsErrors(counts: RouteCounts): RouteCounts {
+  const failures = lostOf(counts)
+  return { ...counts, failures, late: counts.late + failures - counts.failures }
+}
+
 /**
  * A route's requests that failed or were left waiting. Paths that have never worked have no
  * successes, so their failures are set against the requests of all users.

@@ -7,10 +7,10 @@ import {
   failsAfterAnswering,
   hasRoutes,
   isUserRoute,
-  lostOf,
   sumRoutes,
   tallyOf,
-  userTally
+  userTally,
+  withHangsAsErrors
 } from './routes.ts'
 import { addSamples, emptySample, requestsOf, routeMsOf, type Sample } from './sample.ts'
 import {
@@ -62,9 +62,10 @@ export function survey(parts: readonly Sample[]): Survey {
     if (overall === null && [...divisions.values()].every((one) => one === null)) return calm
     const entries = [...divisions]
       .flatMap(([name, one]) => routeIn(partsOf(one), name))
-      .map((entry) =>
-        partsOf === presentParts && risen.has(entry[0]) ? withHangsAsErrors(entry) : entry
-      )
+      .map(([name, counts, countedMs]): RouteEntry => {
+        const isInIncident = partsOf === presentParts && risen.has(name)
+        return [name, isInIncident ? withHangsAsErrors(counts) : counts, countedMs]
+      })
     const selected = withRoutes({ ...calm, routes: new Map() }, entries)
     return selected.requests >= minRequests ? selected : whole
   }
@@ -163,12 +164,6 @@ export function withPresent(
       : []
   })
   return withRoutes(baseline, entries)
-}
-
-/** In one incident, a version with a timeout answers with an error, and one without does not answer. */
-function withHangsAsErrors([name, counts, countedMs]: RouteEntry): RouteEntry {
-  const hangs = lostOf(counts) - counts.failures
-  return [name, { ...counts, failures: lostOf(counts), late: counts.late + hangs }, countedMs]
 }
 
 /** The consecutive parts around the slowest that are far slower than the median. */

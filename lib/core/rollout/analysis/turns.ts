@@ -1,13 +1,16 @@
 /** Lets members that have the same symptom take turns. Each states its step in its status. */
 import { MINUTE } from '../../base/units.ts'
 import { findRow } from '../../blame/blame.ts'
+import { isBeyondChance } from '../../grounds/tally.ts'
+import { confirmingSteps } from '../../records/node-faults.ts'
 import { turnRows, type TurnFacts, type TurnRow } from '../../blame/turn-rows.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { hasPassed, type Analysis } from './analysis.ts'
 import { isFailingGrossly } from './checks/requests/gross-failure.ts'
+import { asksAboutFailures } from './blame.ts'
 
 /**
- * - `failing`: a gross failure may have begun, or the node asks the signers about one.
+ * - `failing`: a gross failure may have begun, or the node asks the signers about failed requests.
  * - `worse`: a declared reading is worse than before the upgrade.
  * - `waiting`: the node wants to test the old version, and waits for its turn.
  * - `testing`, then `outage` or `works`: that test, and its result.
@@ -99,7 +102,7 @@ function stepInTest(
     return confirmations > 0 && analysis.watchMs > 0 ? 'passed' : null
   }
   if (state === 'failed') return confirmations > 1 ? 'failed' : null
-  if (question !== null) return analysis.gross?.found ? 'failing' : null
+  if (question !== null) return asksAboutFailures(analysis) ? 'failing' : null
   if (state === 'inconclusive') return null
   const hasWorked = (analysis.gross?.worksSinceMs ?? null) !== null
   if (confirmations > 0 && state === 'verifying' && !hasWorked) return 'retesting'
@@ -124,6 +127,21 @@ export function areMostWorse({ others, isOpenNetwork }: Members): boolean {
   const upgraded = others.filter((one) => one.runsRelease)
   const worse = upgraded.filter((one) => ['worse', 'waiting'].includes(one.step) && isHeard(one))
   return !isOpenNetwork && 2 * worse.length > upgraded.length
+}
+
+/**
+ * Whether more members than chance explains have rolled back, and found that the old version works. That does
+ * not count in a second attempt, which is the proof, or if failures have come and gone on this node, as in an outage.
+ */
+export function isConfirmedElsewhere(
+  { attempt, gross }: Analysis,
+  { others, isOpenNetwork }: Members
+): boolean {
+  if (isOpenNetwork || attempt > 1 || gross?.isUnsteady === true) return false
+  const upgraded = others.filter(({ runsRelease, step }) => runsRelease || step !== '')
+  const steps = upgraded.filter((one) => isHeard(one)).map(({ step }) => step)
+  const confirming = steps.filter((step) => confirmingSteps.includes(step))
+  return !steps.includes('passed') && isBeyondChance(confirming.length, upgraded.length + 1)
 }
 
 interface Symptom {

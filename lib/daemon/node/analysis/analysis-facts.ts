@@ -33,6 +33,7 @@ import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { RollbackCheck } from '../../../core/rollout/analysis/checks/requests/rollback-check.ts'
 import { blockReasonOf, describeFinding } from '../../../core/rollout/analysis/checks/list.ts'
+import { asksAboutFailures } from '../../../core/rollout/analysis/blame.ts'
 
 type AnalysisFacts = NonNullable<NodeFacts['analysis']>
 
@@ -133,9 +134,9 @@ export function withComparison(
   }
 }
 
-/** Whether the running release has regressed. A question is no alarm, unless it is about a gross failure. */
+/** Whether the running release has regressed. A question is no alarm, unless it is about failed requests. */
 export function raisesAlarm(analysis: Analysis): boolean {
-  if (asksAboutRegression(analysis)) return Boolean(analysis.gross?.found)
+  if (asksAboutRegression(analysis)) return asksAboutFailures(analysis)
   return analysis.state === 'regressed' || analysis.state === 'failed'
 }
 

@@ -101,7 +101,6 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ course: 'ended' }, 'attempt-after-outage']
   ],
   'no-block-of-hotfix': [[{ isHotfix: false }, 'only-blocks']],
-  'gross-without-rollback': [[{ isGross: false }, 'undecided']],
   'old-version-works-elsewhere': [[{ isOpenNetwork: true }, 'tester']],
   'outage-elsewhere': [
     [{ isOpenNetwork: true }, 'tester'],

@@ -39,6 +39,8 @@ const site = (failures: number): Behaviour => ({
   routes: { 'GET /': route(100 - failures, 40, { failures }) }
 })
 
+const slowSite: Behaviour = { routes: { 'GET /': route(100, 400) } }
+
 /** The node after each behaviour in turn. It switches versions whenever the analysis says so. */
 function after(
   [old, ...steps]: readonly Behaviour[],
@@ -61,11 +63,10 @@ function stateAfter(...args: Parameters<typeof after>): string {
 
 /** The result of the second attempt, if both versions have been slow for an hour. */
 function afterLastingChange(isEarlier: boolean, context: Partial<AnalysisContext> = {}): string {
-  const slow: Behaviour = { routes: { 'GET /': route(100, 400) } }
   const node = Object.assign(new AnalysedNode({ isPaced: true }), { context })
-  node.serve(site(0), 20 * MINUTE, false).serve(isEarlier ? slow : site(0), MINUTE, false)
-  node.begin().upgrade().serve(slow).rollBack().serve(slow).serve(slow)
-  return node.analysis.state === 'retrying' ? node.upgrade().serve(slow).analysis.state : ''
+  node.serve(site(0), 20 * MINUTE, false).serve(isEarlier ? slowSite : site(0), MINUTE, false)
+  node.begin().upgrade().serve(slowSite).rollBack().serve(slowSite).serve(slowSite)
+  return node.analysis.state === 'retrying' ? node.upgrade().serve(slowSite).analysis.state : ''
 }
 
 const redirected: Behaviour = { routes: { 'GET /': route(100, 40, { redirects: 100 }) } }
@@ -164,9 +165,7 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   ],
   'old-version-no-better': ['blocked', partialFix],
   'new-paths-returned': ['blocked', () => stateAfter([site(0), crawled, site(0), crawled])],
-  'new-paths-without-rollback': ['blocked', () => stateAfter([site(0), crawled], noRollback)],
   'new-routes-returned': ['blocked', () => stateAfter([site(0), unsteady, site(0), unsteady])],
-  'gross-without-rollback': ['blocked', () => stateAfter([site(0), site(100)], noRollback)],
   'errors-in-hotfix': ['blocked', () => stateAfter([{}, site(40)], { isHotfix: true })],
   'usual-errors': ['retrying', () => stateAfter([{}, site(15), site(15)])],
   'only-blocks': ['blocked', () => stateAfter([site(0), redirected])],
@@ -183,7 +182,7 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   'attempt-after-outage': ['retrying', () => stateAfter([busy, ...outage])],
   'both-measure-worse': [
     'regressed',
-    () => stateAfter([site(0), site(40), site(40)], { ...noRollback, failsOnOldNodes: true })
+    () => stateAfter([site(0), slowSite, slowSite], { ...noRollback, failsOnOldNodes: true })
   ],
   'symptom-ended': ['measuring', () => stateAfter([site(0), site(100), site(0)], noRollback)],
   'follower-readings': ['measuring', followerWithoutWork],
@@ -194,15 +193,25 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   'resource-use': ['blocked', () => stateAfter([busy, app(2, { memoryBytes: 1e9 })])],
   'guess-in-hotfix': ['blocked', () => stateAfter([busy, idle, idle], { isHotfix: true })],
   guess: ['blocked', () => stateAfter([busy, idle])],
-  'output-without-rollback': ['blocked', () => stateAfter([busy, failing], noRollback)],
+  'finding-without-rollback': [
+    'blocked,blocked,blocked',
+    () =>
+      [
+        [busy, failing],
+        [site(0), crawled],
+        [site(0), site(40)]
+      ]
+        .map((steps) => stateAfter(steps, noRollback))
+        .join()
+  ],
   'lasting-without-rollback': [
     'failed',
-    () => stateAfter([site(0), site(40), site(40)], noRollback)
+    () => stateAfter([site(0), slowSite, slowSite], noRollback)
   ],
   regression: ['regressed', () => stateAfter([busy, failing])],
   undecided: [
     'regressed',
-    () => after([site(0), site(40)], noRollback).serve(site(40), MINUTE, false).analysis.state
+    () => after([site(0), slowSite], noRollback).serve(slowSite, MINUTE, false).analysis.state
   ]
 }
 
@@ -234,7 +243,7 @@ test('the analysis names the row that answers a regression in requests', (t) => 
   const contexts = [{}, noRollback, { isRollback: true }]
   t.alike(
     contexts.map((context) => after([site(0), site(40)], context).view.decidedBy),
-    ['regression', 'undecided', 'finding-in-rollback']
+    ['regression', 'finding-without-rollback', 'finding-in-rollback']
   )
 })
 

@@ -160,9 +160,9 @@ test('outages never blame the release, and retries end', (t) => {
   }
 })
 
-test('without a rollback, only a lasting regression fails', (t) => {
-  const node = start()
-  const states = [failing, normal, failing, failing].map((sample) => node.serve(sample))
+test('without a rollback, only a lasting slowness fails', (t) => {
+  const [node, slower] = [start(), http(100, 1, 900)]
+  const states = [slower, normal, slower, slower].map((sample) => node.serve(sample))
   t.alike(states, ['regressed', 'measuring', 'regressed', 'failed'])
 })
 

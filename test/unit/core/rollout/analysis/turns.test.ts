@@ -3,12 +3,13 @@ import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
 import {
   awaitSecondAttempt,
+  stepOf,
   type Members,
   type OtherMember
 } from '../../../../../lib/core/rollout/analysis/turns.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
-import { AnalysedNode, route } from '../../../../support/core/analysis.ts'
+import { AnalysedNode, route, type Behaviour } from '../../../../support/core/analysis.ts'
 
 const settings = analysisSettings(compilePlan('auto', { nodes: 3 }))
 const site = (failures: number) => ({
@@ -98,11 +99,48 @@ test("one member makes the second attempt, and only a member's failure is adopte
   t.is(action(membersOf([{ step: 'failed' }], true)), 'wait')
 })
 
-test('a node that cannot roll back asks at once, and never blames the release', (t) => {
-  const node = passedNode(membersOf([{ step: 'testing' }]))
-  node.context = { ...node.context, canRollBack: false }
-  t.ok(node.serve(site(100), 2 * MINUTE).view.hold)
-  t.is(node.serve(site(100), HOUR).view.decidedBy, 'gross-without-rollback')
+test('a node that cannot roll back asks, whatever share fails, and never blames the release', (t) => {
+  for (const failures of [4, 20, 40, 60, 100]) {
+    const node = passedNode(membersOf([{ step: 'testing' }]))
+    node.context = { ...node.context, canRollBack: false }
+    t.ok(node.serve(site(failures), failures < 50 ? 10 * MINUTE : 2 * MINUTE).view.hold)
+    t.is(node.serve(site(failures), HOUR).view.decidedBy, 'finding-without-rollback')
+    t.is(stepOf(node.analysis, settings, false), 'failing', 'no follower starts')
+  }
+})
+
+/** The seconds until a node in its watch rolls back, or null after ten minutes. */
+function secondsUntilRollback(node: AnalysedNode, behaviour: Behaviour): number | null {
+  const fromMs = node.nowMs
+  node.serve(behaviour, 10 * MINUTE)
+  return node.analysis.state === 'regressed' ? (node.nowMs - fromMs) / SECOND : null
+}
+
+const twoWentBack = [{ step: 'retrying' }, { step: 'works', runsRelease: false }]
+
+test('a node needs no proof of its own once more members than chance explains have gone back', (t) => {
+  const slow = { routes: { 'GET /': route(100, 400) } }
+  const missing = { routes: { 'GET /': route(0, 40, { refusals: 100 }) } }
+  for (const symptom of [site(3), site(10), site(45), slow, missing]) {
+    const seconds = (...args: Parameters<typeof membersOf>) =>
+      secondsUntilRollback(passedNode(membersOf(...args)), symptom) ?? Infinity
+    const alone = seconds([{}])
+    t.ok(seconds(twoWentBack) <= Math.min(90, alone - 30), `${alone} s alone`)
+    // Only the window in which it announces its test is saved.
+    const waits = (...args: Parameters<typeof membersOf>) => seconds(...args) >= alone - 10
+    t.ok(waits(twoWentBack.slice(1)), 'one member may be chance')
+    t.ok(waits(twoWentBack, true), 'anyone can say so in an open network')
+    t.ok(waits([...twoWentBack, { step: 'passed' }]), 'a second attempt has passed')
+    t.ok(waits([...twoWentBack, ...Array.from({ length: 20 }, () => ({}))]), '2 of 23')
+  }
+})
+
+test('a node that sees nothing, or failures that come and go, does not follow the others', (t) => {
+  t.is(secondsUntilRollback(passedNode(membersOf(twoWentBack)), site(0)), null)
+  const node = passedNode(membersOf([{ step: 'outage' }]))
+  node.serve(site(100), 2 * MINUTE).serve(site(0), 3 * MINUTE)
+  node.context = { members: () => membersOf(twoWentBack) }
+  t.ok(secondsUntilRollback(node, site(45))! >= 90)
 })
 
 function stateBeside(other: Partial<OtherMember>): string {

@@ -1,5 +1,7 @@
 /** A worse release never fares better, and good releases pass beside the same failures. */
 import test from 'brittle'
+import { MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
+import { AnalysedNode, route } from '../../../../support/core/analysis.ts'
 import {
   playBadReleases,
   playLateRise,
@@ -18,6 +20,14 @@ test('a release that fails more requests is stopped at least as often, and as so
   t.alike(counterexamples(24, playBadReleases), [])
 })
 
+test('so is a rollback, and so is a change of variables', (t) => {
+  for (const change of ['rollback', 'variables'] as const)
+    t.alike(
+      counterexamples(24, (seed) => playBadReleases(seed, change)),
+      []
+    )
+})
+
 test('a release that fails as many requests as the old version passes, whatever the baseline', (t) => {
   t.alike(counterexamples(40, playUsualErrors), [])
 })
@@ -28,4 +38,15 @@ test('an outage of any size does not fail a good release', (t) => {
 
 test('the watch finds a small late rise in errors under every plan', (t) => {
   t.alike(counterexamples(6, playLateRise), [])
+})
+
+test('long polls are no requests that hang, even without a baseline', (t) => {
+  const waiting = { routes: { 'GET /events': route(0, 40, { unanswered: 10 }) } }
+  const answered = { routes: { 'GET /events': route(10, 40, { late: 10 }) } }
+  const node = new AnalysedNode({ isPaced: true }).upgrade()
+  for (let round = 0; round < 10; round++)
+    node.serve(waiting, round === 0 ? MINUTE : 5 * MINUTE).serve(answered, 10 * SECOND)
+  t.is(node.analysis.state, 'not-measured')
+  const { view } = new AnalysedNode({ isPaced: true }).upgrade().serve(waiting, 3 * MINUTE)
+  t.alike([view.state, view.signal], ['regressed', 'unanswered requests'])
 })

@@ -17,8 +17,8 @@ import {
   leastMissingFailures
 } from './gross-failure.ts'
 import { addSamples, emptySample, type Sample } from '../../sample.ts'
-import { isClearlyBeyond, type Observation } from '../../sequential-test.ts'
-import { minBadRequests } from './signal.ts'
+import type { Observation } from '../../sequential-test.ts'
+import { isClearlyWorse, minBadRequests } from './signal.ts'
 import { regressedSignal, signalsOf } from './signals.ts'
 import { isAbove, type Tally } from '../../usual.ts'
 import { measure, watch } from './measuring.ts'
@@ -109,8 +109,7 @@ export function failsOtherRequests(
         blameKindOf(finding) === 'requests' && !isSameFinding(finding, analysis.finding)
     )
     .filter(({ route }) => route === null || route === analysis.route)
-    .map((signal) => signal.observe(sample))
-    .some((observed) => observed.bad >= minBadRequests && isClearlyBeyond(observed))
+    .some((signal) => isClearlyWorse(signal.observe(sample)))
 }
 
 /**

@@ -51,7 +51,11 @@ function answerGrossFailure(
   window: CheckWindow,
   settings: AnalysisSettings
 ): Analysis {
-  const failure = dueFailure(before, judged.state === 'regressed', settings)
+  const failure = dueFailure(
+    before,
+    { ...window, hasRegressed: judged.state === 'regressed' },
+    settings
+  )
   // Short outages add up to a regression on all members at once, which must take turns then too.
   const mayBecomeGross =
     isFailingGrossly(before, settings) ||

@@ -1,9 +1,9 @@
 /**
- * Finds a gross failure: many requests, of all routes or of one path, get a server error that the old
- * version did not give. That needs neither a baseline nor a statistical test, only some time: the more
+ * Finds a gross failure: many requests, of all routes or of one path, get a server error or no answer,
+ * unlike on the old version. That needs neither a baseline nor a statistical test, only some time: the more
  * requests fail, the less.
  */
-import { unmatchedRoute } from '../../../../records/measurement.ts'
+import { maxRoutes, unmatchedRoute } from '../../../../records/measurement.ts'
 import { minRequests, type AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import { hasPassed, regress, type Analysis, type AnalysisWindow } from '../../analysis.ts'
 import {
@@ -23,10 +23,17 @@ import {
   usualTally,
   expectedErrors
 } from './failure-scopes.ts'
-import { userOutcomes, userTally } from '../../routes.ts'
-import { addSamples, emptyRoute, emptySample, sampleFormat, type Sample } from '../../sample.ts'
+import { userOutcomes, userTally, sumRoutes, withHangsAsErrors } from '../../routes.ts'
+import {
+  addSamples,
+  emptyRoute,
+  emptySample,
+  sampleFormat,
+  requestsOf,
+  type Sample
+} from '../../sample.ts'
 import { minBadRequests, type Signal } from './signal.ts'
-import { addTallies, noTally, isAbove, outageShare, type Tally } from '../../usual.ts'
+import { addTallies, noTally, isAbove, outageShare, minRise, type Tally } from '../../usual.ts'
 import { PPM } from '../../../../base/units.ts'
 import * as json from '../../../../records/json-format.ts'
 
@@ -62,6 +69,8 @@ export const grossFormat = json.struct({
   worksSinceMs: json.nullable(json.number),
   /** The paths without a route that the old version has failed in a test. */
   oldBugs: json.array(json.string),
+  /** The routes that have answered a request late, as long polls do. */
+  polled: json.withDefault(json.array(json.string), []),
   /** Whether the node waits for its turn because of a gross failure. */
   isWaiting: json.boolean,
   /** The gross failure that went on when the release regressed, whichever check found that. */
@@ -118,6 +127,7 @@ export function beginGrossCheck(retried: Analysis | null, settings: AnalysisSett
     isUnsteady: Boolean(retried?.gross?.isUnsteady || (followsOutage && retried.gross?.found)),
     worksSinceMs: null,
     oldBugs: [...new Set([...(retried?.gross?.oldBugs ?? []), ...oldBugs])],
+    polled: retried?.gross?.polled ?? [],
     isWaiting: false,
     found: null
   }
@@ -129,18 +139,46 @@ function bugsIn(old: Sample): readonly string[] {
   return [...failingPathsOf(old), ...failedScopes(old).filter((one) => one === unmatchedRoute)]
 }
 
+/**
+ * Counts the requests that get no answer as errors, except where they may be long polls: on a route that has
+ * answered late, that has such requests in the baseline, or that a large baseline lacks.
+ */
+function withHangs(sample: Sample, { baseline, gross }: Analysis): Sample {
+  const hanging = [...sample.routes].filter(([name, { unanswered, late }]) => {
+    if (unanswered === 0 || late > 0 || gross?.polled.includes(name)) return false
+    const old = baseline.routes.get(name) ?? emptyRoute
+    if (old.unanswered > minRise.share * requestsOf(old)) return false
+    return old.successes > 0 || baseline.requests < minRequests
+  })
+  if (hanging.length === 0) return sample
+  const routes = new Map(sample.routes)
+  for (const [name, counts] of hanging) routes.set(name, withHangsAsErrors(counts))
+  return { ...sample, routes, errors: sumRoutes(routes.values()).failures }
+}
+
+function withPolledRoutes(analysis: Analysis, { routes }: Sample): Analysis {
+  const { gross } = analysis
+  const added = [...routes.keys()].filter(
+    (name) => routes.get(name)?.late && !gross?.polled.includes(name)
+  )
+  if (gross === null || added.length === 0) return analysis
+  return { ...analysis, gross: { ...gross, polled: [...gross.polled, ...added].slice(-maxRoutes) } }
+}
+
 /** Adds a window of the release, which ends at `analysis.ageMs`. */
 export function followStreaks(
-  analysis: Analysis,
+  before: Analysis,
   window: AnalysisWindow,
   settings: AnalysisSettings
 ): Analysis {
+  const analysis = withPolledRoutes(before, window.new)
   const { gross, ageMs } = analysis
-  if (gross === null || (gross.streaks.size === 0 && window.new.errors === 0)) return analysis
+  const served = withHangs(window.new, analysis)
+  if (gross === null || (gross.streaks.size === 0 && served.errors === 0)) return analysis
   const counts = newErrorsOf(analysis, settings)
-  const tallies = errorsByScope(window.new, counts)
+  const tallies = errorsByScope(served, counts)
   const isSplit = analysis.state === 'measuring' && analysis.method === 'split'
-  const beside = errorsByScope(isSplit ? window.old : emptySample, counts)
+  const beside = errorsByScope(isSplit ? withHangs(window.old, analysis) : emptySample, counts)
   const streaks = new Map<string, Streak>()
   for (const scope of new Set([...gross.streaks.keys(), ...tallies.keys()])) {
     const expected = scope === allRoutes ? expectedErrors(analysis.baseline, tallies) : 0
@@ -154,7 +192,7 @@ export function followStreaks(
       streaks.set(scope, streak)
   }
   const isNotable = [...streaks.values()].some((one) => failuresOf(one) >= notable)
-  const sample = isNotable ? addSamples(gross.sample, window.new) : emptySample
+  const sample = isNotable ? addSamples(gross.sample, served) : emptySample
   // A streak also ends when the requests for a rare path stay away, which shows no recovery.
   const hasEnded = (scope: string): boolean =>
     !streaks.has(scope) && (tallies.has(scope) || beside.has(scope))
@@ -194,10 +232,7 @@ function newErrorsOf(
   // A version whose routes served almost nothing is no refuge.
   const { good, bad } = userOutcomes(baseline)
   if (good < minRequests && bad >= minRequests) return () => false
-  // A path that has always failed, without a name, gets a route once another version has served it.
-  const hasUnnamedBugs =
-    failedScopes(baseline).includes(unmatchedRoute) && failingPathsOf(baseline).length === 0
-  const ignoresNewPaths = hasUnnamedBugs || ignoredKinds.includes('new-paths')
+  const ignoresNewPaths = ignoredKinds.includes('new-paths')
   return (scope) =>
     !failed.has(scope) &&
     (!ignoresNewPaths || scope === allRoutes || hasSucceededOn(baseline, scope))
@@ -294,11 +329,11 @@ function grossFailures(analysis: Analysis): readonly Entry[] {
 
 /**
  * The gross failure to act on, once one has lasted long enough to test the old version. An urgent one
- * need not last if another check `hasRegressed`.
+ * need not last if another check `hasRegressed`, and none if other members have confirmed a regression.
  */
 export function dueFailure(
   analysis: Analysis,
-  hasRegressed: boolean,
+  { hasRegressed, isConfirmed }: AnalysisWindow & { readonly hasRegressed: boolean },
   settings: AnalysisSettings
 ): Entry | null {
   const { windowMs } = settings
@@ -308,7 +343,8 @@ export function dueFailure(
     if (lastMs < warmUpMs(analysis, streak, settings) + windowMs / 2) return false
     // Requests for other paths than the routes may be a crawler's burst, which has ended.
     const lastedMs = (scope === allRoutes ? analysis.ageMs : lastMs) - onsetMs + windowMs / 10
-    return lastedMs * urgencyOf([scope, streak], analysis) >= lastingMs(analysis, onsetMs, settings)
+    const harmMs = lastedMs * urgencyOf([scope, streak], analysis)
+    return harmMs >= lastingMs(analysis, onsetMs, settings) || isConfirmed?.() === true
   }
   const serious = grossFailures(analysis)
     .filter((one) => isDue(one) || urgencyOf(one, analysis) === 1)
@@ -452,8 +488,10 @@ export function withGrossFinding(before: Analysis, failure: Entry, judged: Analy
   const isNewPath = scope !== allRoutes && !sample.routes.has(scope)
   const isNamed = judged.finding?.kind === 'new-paths' && isNewPath && isPath(scope)
   if (judged.state === 'regressed' && !isNamed) return { ...judged, gross }
+  const failed = sumRoutes([...sample.routes.values()].filter(({ failures }) => failures > 0))
+  const kind = 2 * failed.unanswered > failed.failures ? 'unanswered' : 'errors'
   return {
-    ...regress(before, { kind: isNewPath || scope === unmatchedRoute ? 'new-paths' : 'errors' }),
+    ...regress(before, { kind: isNewPath || scope === unmatchedRoute ? 'new-paths' : kind }),
     route: isPath(scope) ? scope : null,
     canary: isNewPath && isPath(scope) ? withRoute(sample, scope) : sample,
     control: emptySample,
@@ -471,7 +509,8 @@ function withRoute(sample: Sample, name: string): Sample {
 const assumedShare = { served: 0.02, unknown: 0.0001 }
 
 /** The signal under which the old version is tested after a gross failure. */
-export function grossSignal({ gross, baseline, finding, route }: Analysis): Signal | null {
+export function grossSignal(analysis: Analysis): Signal | null {
+  const { gross, baseline, finding, route } = analysis
   if (!gross?.found || finding === null) return null
   const { scope } = gross.found
   // Clients may ask for a new page only while the release links to it.
@@ -487,7 +526,7 @@ export function grossSignal({ gross, baseline, finding, route }: Analysis): Sign
     usual.failed / Math.max(1, usual.requests)
   )
   const observe: Signal['observe'] = (sample) => {
-    const { failed: bad, requests: total } = tallyIn(sample)
+    const { failed: bad, requests: total } = tallyIn(withHangs(sample, analysis))
     return { bad, total, limit }
   }
   const names = { finding, route, key: `gross ${scope}` }

@@ -31,7 +31,7 @@ import {
   type AnalysisSettings,
   type EarlyResult
 } from '../../../plan/analysis-settings.ts'
-import { minBadRequests, signalFor, type Signal } from './signal.ts'
+import { isClearlyWorse, minBadRequests, signalFor, type Signal } from './signal.ts'
 import { signalsFor, lacksControl, maxSplitMs, overall, signalsOf } from './signals.ts'
 import { isOutputUndecided } from '../processes/error-output.ts'
 import { isIdlenessUndecided } from '../processes/idle-workers.ts'
@@ -140,10 +140,11 @@ export function measure(
     canary: addSamples(current.canary, window.new),
     control: isSplit ? addSamples(current.control, window.old) : current.control
   }
-  const returned = isReturning && findRegression(sinceOnset(analysis), signals, settings)
+  const returned = isReturning && findRegression(sinceOnset(analysis), signals, window, settings)
   if (returned && returned.finding && isSameFinding(returned.finding, analysis.repeats?.finding))
     return returned
-  const next = findRegression(analysis, signals, settings) ?? conclude(analysis, signals, settings)
+  const next =
+    findRegression(analysis, signals, window, settings) ?? conclude(analysis, signals, settings)
   // A second attempt cannot pass before it has outlived the first, but its split can end.
   return hasPassed(next) && leftToOutlastMs(analysis) > 0 ? analysis : next
 }
@@ -233,21 +234,29 @@ function addWindow(
   return next ?? noEvidence
 }
 
-/** An alarm needs enough evidence, and `canary` as a whole beyond the margins. */
+/**
+ * An alarm needs enough evidence, and `canary` as a whole beyond the margins. Once other members have
+ * confirmed a regression, a version that has warmed up only has to be clearly worse.
+ */
 function findRegression(
   analysis: Analysis,
   signals: readonly Signal[],
+  { isConfirmed }: AnalysisWindow,
   settings: AnalysisSettings
 ): Analysis | null {
   const { evidence } = analysis
   const { metrics, alpha } = settings
   // α is divided among the signals. Under a split, some appear only when there is enough data.
   const threshold = Math.max(signals.length, 3 + metrics.length) / alpha
-  if (evidence.size === 0 || Math.max(...evidence.values()) < threshold) return null
-  const regressed = signals.find(
-    (signal) =>
-      (evidence.get(signal.key) ?? 0) >= threshold && isBeyondLimit(overall(signal, analysis))
-  )
+  if (evidence.size === 0) return null
+  const isWarm = analysis.warmedUpMs !== null || hasPassed(analysis)
+  const regressed = signals.find((signal) => {
+    const value = evidence.get(signal.key) ?? 0
+    if (value >= threshold) return isBeyondLimit(overall(signal, analysis))
+    const isLikely =
+      isWarm && value > borderlineEvidence && isClearlyWorse(overall(signal, analysis))
+    return isLikely && isConfirmed?.() === true
+  })
   if (regressed === undefined) return null
   const { finding, route } = regressed
   const isLasting = analysis.state === 'measuring' && analysis.elapsedMs > settings.maxWarmUpMs
@@ -322,7 +331,7 @@ function conclude(
     (signalFor(analysis.repeats?.finding, signals) !== undefined &&
       !wasBroken(analysis.baseline) &&
       !isRefuted) ||
-    (isUntried && analysis.repeats?.finding.kind === 'errors')
+    (isUntried && analysis.repeats?.finding.kind !== 'new-paths')
   return mayGiveUp && !mustMeasureAgain ? accept(analysis, 'not-measured', settings) : analysis
 }
 
@@ -366,9 +375,10 @@ function isStillMeasuring(
 /** Looks for a late regression in a version that has its result. */
 export function watch(
   before: Analysis,
-  { new: sample, durationMs }: AnalysisWindow,
+  window: AnalysisWindow,
   settings: AnalysisSettings
 ): Analysis {
+  const { new: sample, durationMs } = window
   const slack = isStillMeasuring(before, settings) ? 1 : watchMarginFactor
   const signals = signalsFor(before.baseline, settings, slack)
   const windows = before.windows + 1
@@ -380,7 +390,7 @@ export function watch(
   const watchMs = Math.max(0, before.watchMs - durationMs)
   const analysis = { ...before, windows, evidence, recent, watchMs }
   if (isCalm) return analysis
-  return findRegression(sinceOnset(analysis), signals, settings) ?? analysis
+  return findRegression(sinceOnset(analysis), signals, window, settings) ?? analysis
 }
 
 /** Whether even the whole period would bring too few requests for a measurement. */

@@ -129,27 +129,20 @@ function errorKind(all: readonly Entry[], margins: Margins): Kind {
   const broken = all.filter((entry) => isKnown(entry) && !hasWorked(entry[1]))
   const others = all.filter((entry) => !broken.includes(entry))
   const { rules, fallback } = pooledRateRules(others, failed, answered, margins)
-  const own = { ...widened(margins, 2, 1), absolute: Math.max(margins.absolute, 0.02) }
-  // A route that mostly answers 4xx or nothing can still begin to fail outright.
-  const outright = broken.map(
-    ([name, route]) => [name, rateRule(route, failed, requestsOf, grossMargins(margins))] as const
-  )
+  const own = routeMargins(margins, 0.02)
   return {
     finding: { kind: 'errors' },
     duringWarmUp: 'gross',
     pooled: new Map([...rules, ...broken.map(([name]) => [name, null] as const)]),
     ...(fallback && { unlisted: fallback }),
-    single: new Map([
-      ...singleRateRules(others, failed, answered, own),
-      ...outright.filter(([name, { limit }]) => limit < 1 && isUserRoute(name))
-    ])
+    single: singleRateRules(others, failed, answered, own)
   }
 }
 
 const refused: Counter = ({ refusals }) => refusals
 
 function refusalKind(working: readonly Entry[], baseline: Sample, errors: Margins): Kind {
-  const margins = grossMargins(errors)
+  const margins = routeMargins(errors, 0.25)
   const unlessSteady = (rules: Kind['pooled']): ReadonlyMap<string, Rule> =>
     new Map(
       [...rules].flatMap(([name, rule]) => {
@@ -170,7 +163,7 @@ function refusalKind(working: readonly Entry[], baseline: Sample, errors: Margin
 const waited: Counter = ({ unanswered }) => unanswered
 
 function unansweredKind(working: readonly Entry[], errors: Margins): Kind {
-  const margins = { ...widened(errors, 2, 1), absolute: Math.max(errors.absolute, 0.05) }
+  const margins = routeMargins(errors, 0.05)
   return {
     finding: { kind: 'unanswered' },
     duringWarmUp: 'gross',
@@ -179,8 +172,9 @@ function unansweredKind(working: readonly Entry[], errors: Margins): Kind {
   }
 }
 
-function grossMargins(errors: Margins): Margins {
-  return { ...widened(errors, 2, 1), absolute: Math.max(errors.absolute, 0.25) }
+/** For what varies more than the errors of all routes. A rise below `leastShare` of the requests never counts. */
+function routeMargins(errors: Margins, leastShare: number): Margins {
+  return { ...widened(errors, 2, 1), absolute: Math.max(errors.absolute, leastShare) }
 }
 
 /**
@@ -226,14 +220,12 @@ function singleRateRules(
   return new Map(
     entries
       .filter(([, route]) => route.successes >= minOwnSuccesses)
-      .map(([name, route]) => [name, rateRule(route, bad, total, margins)] as const)
+      .map(([name, old]): [string, Rule] => {
+        const limit = limitOf(bad(old), total(old), margins, failsAfterAnswering(old))
+        return [name, { bad, total, limit, controlBad: bad, margins }]
+      })
       .filter(([, { limit }]) => limit < 1)
   )
-}
-
-function rateRule(old: RouteCounts, bad: Counter, total: Counter, margins: Margins): Rule {
-  const limit = limitOf(bad(old), total(old), margins, failsAfterAnswering(old))
-  return { bad, total, limit, controlBad: bad, margins }
 }
 
 function limitOf(bad: number, total: number, margins: Margins, swings = false): number {

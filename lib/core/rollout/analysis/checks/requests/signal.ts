@@ -31,6 +31,10 @@ export type Counts = Pick<Observation, 'bad' | 'total'>
 export const minBadRequests = 3
 export const noObservation: Observation = { bad: 0, total: 0, limit: 0.5 }
 
+export function isClearlyWorse(observed: Observation): boolean {
+  return observed.bad >= minBadRequests && isClearlyBeyond(observed)
+}
+
 /** The highest value that is within either margin. */
 export function tolerated(value: number, { ratio, absolute }: Margins): number {
   return value + Math.max(Math.abs(value) * (ratio - 1), absolute)
