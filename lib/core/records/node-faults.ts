@@ -22,6 +22,11 @@ const suspendingSteps = ['failing', 'worse', 'waiting', 'testing']
 /** The steps of a member that has rolled back, and has found that the old version works. */
 export const confirmingSteps: readonly string[] = ['works', 'retrying', 'retesting', 'failed']
 
+/** Whether the step tells of a crash. Its time is then that since the crash. */
+export function isCrashStep(step: string): boolean {
+  return step === 'crashed' || step === 'old-crashed'
+}
+
 /** Whether a node lists a gross failure or a worse reading with a release. */
 export function suspendsPass({ turn, finding }: NodeFaults, release: string): boolean {
   if (turn?.release !== release) return false
@@ -173,7 +178,10 @@ export type NodeFaults = {
   /** How far the node has come in finding out whose fault a symptom is. Other members wait for that. */
   readonly turn?: {
     readonly release: string
-    /** `failing`, `worse`, `waiting`, `testing`, `outage`, `works`, `retrying`, `retesting`, `passed` or `failed`. */
+    /**
+     * `failing`, `worse`, `waiting`, `testing`, `outage`, `works`, `retrying`, `retesting`, `passed` or `failed`.
+     * After a crash, `crashed` if the release may be the cause, and else `old-crashed`.
+     */
     readonly step: string
     /** In whole minutes. */
     readonly forMs: number

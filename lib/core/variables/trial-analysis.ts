@@ -104,7 +104,8 @@ export function trialOutcome(analysis: Analysis, settings: AnalysisSettings): Tr
   if (activity !== null && (activity.ageMs < slowStartMs || isIdlenessUndecided(activity)))
     return 'pending'
   const isCalm = outputs.every(({ ageMs, rises, lines }) => ageMs >= quietMs && rises + lines === 0)
-  const hasHadTime = analysis.ageMs >= quietMs || analysis.baseline.requests === 0
+  const hasHadTime =
+    state === 'passed' || analysis.ageMs >= quietMs || analysis.baseline.requests === 0
   return hasPassed(analysis) && isCalm && hasHadTime ? 'passed' : 'pending'
 }
 

@@ -358,6 +358,8 @@ function deployerDeps(deployer: Deployer, { disk }: DaemonContext) {
     verifyCommand: deployer.folders.verifyCommand,
     responsibility: () => deployer.responsibility,
     mustStopFirst: async () => await deployer.mustStopFirst(),
+    hasFoundHostFault: (release) =>
+      deployer.failures.all.some((one) => one.release === release && one.fault !== undefined),
     findOwnFiles: async (release) => await deployer.writes.recheck(release),
     needsReleaseCommand: async (op, release) =>
       (await deployer.services.isCheckDue(op, release)) ||

@@ -77,6 +77,8 @@ export interface CutoverExecutorDeps {
  * Holds the cutover state, and sends each step's commands to the deployer or the release fetcher.
  */
 export class CutoverExecutor {
+  /** The last crash of a serving web process that neither the machine nor a service explains. The time is steady. */
+  lastCrash: { readonly release: string; readonly atMs: number } | null = null
   readonly #deps: CutoverExecutorDeps
   readonly #fetcher: ReleaseFetcher
   #state: CutoverState
@@ -215,6 +217,7 @@ export class CutoverExecutor {
       ports.log('ignored', { event: loggedTag(event), state: this.#state.op?.state ?? 'idle' })
       return 'ignored'
     }
+    this.#noteCrash(event)
     const execute = async (): Promise<void> => await this.#execute(next, nowMs)
     const release = plannedStop(this.#state, event, next.state)
     const request = stopRequest(this.#state, event, next.state)
@@ -224,6 +227,14 @@ export class CutoverExecutor {
       return 'refused'
     }
     return 'taken'
+  }
+
+  #noteCrash(event: Event): void {
+    if (event.tag !== 'exited' || event.slot !== this.#state.routed) return
+    const slot = this.#state.slots[event.slot]
+    if (slot?.status !== 'healthy' || event.isPlanned || event.loggedConnectionError) return
+    if (event.fault === undefined || event.fault === 'slow-host')
+      this.lastCrash = { release: slot.release, atMs: this.#deps.ports.clock.steadyMs() }
   }
 
   /** New settings, the analysis and a held trial repeat their events themselves. */

@@ -105,7 +105,7 @@ export function buildDecisionInput(
       previous: toId(pointer?.prev?.release),
       ...rollbackFacts(state),
       ...current.data,
-      ...quarantineFacts(state, time.nowMs),
+      ...quarantineFacts(state, time.nowMs, services.hasFoundHostFault),
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
       ...shadowFacts(op, persisted),
       busy: isBusy(state) ? toId(op?.release) : null,
@@ -160,7 +160,7 @@ function networkFacts(
     peers: peers.length,
     nameOf: (key) => gossip.status?.table.nameOf(key) ?? null,
     blockReasonOf: (key) => gossip.status?.table.blockReasonOf(key) ?? null,
-    suspendersOf: (release) => gossip.status?.table.suspendersOf(release) ?? [],
+    suspendersOf: (...args) => gossip.status?.table.suspendersOf(...args) ?? [],
     versionOf: (key) => gossip.status?.table.versionOf(key) ?? null,
     responsibilities: () => gossip.status?.table.responsibilities(),
     countFollowers: (channel) => gossip.status?.table.countFollowers(channel) ?? 0,
@@ -178,8 +178,11 @@ function networkFacts(
 
 function quarantineFacts(
   state: CutoverState,
-  nowMs: number
+  nowMs: number,
+  hasFoundHostFault: NodeDeps['hasFoundHostFault']
 ): Pick<NodeFacts, 'quarantine' | 'retriesRequested' | 'lastFailure'> {
+  const isTooBusy = (release: string, code: string): boolean =>
+    code === 'slow-host' && hasFoundHostFault?.(release) !== true
   const quarantine = state.quarantine
     .filter(({ active, why, by }) => active || (why === 'host' && by === 'retry'))
     .map(({ release, why, code, nextMs, active, tries }) => ({
@@ -189,7 +192,8 @@ function quarantineFacts(
       retryAtMs: active ? nextMs : nowMs,
       tries,
       cannotBuild: code === 'cannot-build',
-      isInconclusive: code === 'inconclusive'
+      isInconclusive: code === 'inconclusive' || isTooBusy(release, code),
+      isDiagnosing: isTooBusy(release, code) && tries <= 1
     }))
   const { lastFailure: last } = state
   const lastFailure = last && { ...last, release: fromZ32(last.release) }

@@ -80,6 +80,8 @@ export interface NodeDeps {
   readonly mustStopFirst?: () => Promise<boolean>
   /** The event `own-files`, if the app has written files that forbid an overlap with the release. */
   readonly findOwnFiles?: (release: string) => Promise<Event | null>
+  /** Whether a check has put a failure of the release down to this machine. */
+  readonly hasFoundHostFault?: (release: string) => boolean
   /** Whether an op's release command has yet to succeed. Default: false. */
   readonly needsReleaseCommand?: (op: number, release: string) => Promise<boolean>
   /** Describes the disk space shortfall for a release; empty if there is none. */

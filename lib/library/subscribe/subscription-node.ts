@@ -401,7 +401,7 @@ export class SubscriptionNode extends Resource {
       },
       network: {
         peers: observed.peers.length,
-        suspendersOf: (release) => gossip.status.table.suspendersOf(release),
+        suspendersOf: (...args) => gossip.status.table.suspendersOf(...args),
         countFollowers: (channel) => gossip.status.table.countFollowers(channel),
         settledSince: (sinceMs, peers) => gossip.settled(steadyMs - (nowMs - sinceMs), peers),
         coverage: (release, resume) => gossip.coverage(release, resume),

@@ -55,11 +55,12 @@ function reportsFinding({ statuses }: ControlledFleet, { id }: ReleaseFacts): bo
   )
 }
 
-/** A widen accepts the reading, even after the rollout. */
-function reportsWorseReading({ statuses }: ControlledFleet, { id }: ReleaseFacts): boolean {
+/** A widen accepts a worse reading or a crash, even after the rollout. */
+function suspendsUntilWiden({ statuses }: ControlledFleet, { id }: ReleaseFacts): boolean {
   return statuses.some(
     ({ report: { faults } }) =>
-      faults?.finding?.state === 'worse' && faults.turn?.release === toZ32(id)
+      faults?.turn?.release === toZ32(id) &&
+      (faults.finding?.state === 'worse' || faults.turn.step === 'crashed')
   )
 }
 
@@ -113,7 +114,7 @@ export function whyWidenMovesNothing(
   const outcome = facts.first ? 'completed' : outcomeOf('known', fleet, facts)
   const lacking = lackingNodes(fleet, facts)
   const isWaiting = lacking.some(waitsToRetry)
-  if (outcome !== 'halted' && !facts.paused && reportsWorseReading(fleet, facts)) return null
+  if (outcome !== 'halted' && !facts.paused && suspendsUntilWiden(fleet, facts)) return null
   // Any widen ends the plan's `followerSpread`, and `--all` also the spread by their number.
   const movesFollowers =
     (target === 'all' || followerSpreadOf(facts.rollout.policy) > 0) &&

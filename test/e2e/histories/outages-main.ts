@@ -1,6 +1,6 @@
 /**
  * Plays many outages of a service:
- * `npm run suite -- outages [--runs N] [--from SEED] [--bad | --gross | --cut-off | --incidents | --machines | --proof | --words | --events] [--trace] [--hashes]`.
+ * `npm run suite -- outages [--runs N] [--from SEED] [--bad | --gross | --shared | --cut-off | --incidents | --machines | --proof | --words | --events] [--trace] [--hashes]`.
  */
 import { parseArgs } from 'node:util'
 import { playRandomEvents } from '../../support/core/cutover/random-events.ts'
@@ -10,6 +10,7 @@ import { drawIncidentHistory, playIncident } from '../../support/histories/incid
 import { drawMachineHistory, playMachine } from '../../support/histories/machine-history.ts'
 import { drawOutageHistory, playOutage } from '../../support/histories/outage-history.ts'
 import { drawProofHistory, playProof } from '../../support/histories/proof-history.ts'
+import { drawSharedHistory, playShared } from '../../support/histories/shared-history.ts'
 import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
 import { hashDecisions } from './decision-hash.ts'
 
@@ -20,6 +21,7 @@ const { values } = parseArgs({
     from: { type: 'string', default: '1' },
     bad: { type: 'boolean', default: false },
     gross: { type: 'boolean', default: false },
+    shared: { type: 'boolean', default: false },
     incidents: { type: 'boolean', default: false },
     'cut-off': { type: 'boolean', default: false },
     machines: { type: 'boolean', default: false },
@@ -36,6 +38,7 @@ const hashOf = values.hashes ? hashDecisions() : null
 
 async function play(seed: number): Promise<{ violation: string | null; trace: readonly string[] }> {
   if (values.gross) return await playGross(drawGrossHistory(seed))
+  if (values.shared) return await playShared(drawSharedHistory(seed))
   if (values.incidents) return await playIncident(drawIncidentHistory(seed))
   if (values['cut-off']) return await playCutOff(drawCutOffHistory(seed))
   if (values.machines) return await playMachine(drawMachineHistory(seed))
@@ -60,7 +63,12 @@ for (let seed = first; seed < first + runs; seed++) {
   print(violation)
 }
 const hasIncidents =
-  values.gross || values.incidents || values.machines || values.proof || values.words
+  values.gross ||
+  values.shared ||
+  values.incidents ||
+  values.machines ||
+  values.proof ||
+  values.words
 const kind =
   hasIncidents || values['cut-off'] ? 'incidents' : values.events ? 'runs' : `${quality} releases`
 print(`${wrong} of ${runs} ${kind} ended wrongly`)

@@ -191,6 +191,26 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
     edits: [['core/records/node-faults.js', 'suspendingSteps.includes(turn.step)', 'false']],
     search: 'gross'
   },
+  'crashes-excused-one-by-one': {
+    description: 'crashes do not add up across members',
+    edits: [['core/rollout/progress/suspenders.js', '? crashed : []', '? [] : []']],
+    search: 'shared'
+  },
+  'crashes-in-outage': {
+    description: 'crashes count although the old version crashes too',
+    edits: [['core/rollout/progress/suspenders.js', 'sharedPart = 1 / 4', 'sharedPart = 1e9']],
+    search: 'shared'
+  },
+  'own-proof-needed': {
+    description: 'each member waits for proof of its own',
+    edits: [['core/rollout/analysis/turns.js', "!steps.includes('passed')", 'false']],
+    search: 'shared'
+  },
+  'busy-node-withdraws': {
+    description: 'a node that is too busy to judge passes its turn on',
+    edits: [['core/rollout/reporting/withdrawal.js', 'isInconclusive === true', 'false']],
+    search: 'shared'
+  },
   'second-attempt-short': {
     description: 'a second attempt passes before the age at which the first failed',
     edits: [[measuring, '&& leftToOutlastMs(analysis) > 0 ? analysis', '&& false ? analysis']],

@@ -15,6 +15,7 @@ import { drawCutOffHistory, playCutOff } from '../../support/histories/cut-off-h
 import { playFollowerSpread } from '../../support/histories/follower-spread-history.ts'
 import { drawFormatHistory } from '../../support/histories/format-history.ts'
 import { playFormats } from '../../support/histories/format-world.ts'
+import { drawSharedHistory, playShared } from '../../support/histories/shared-history.ts'
 import { drawGrossHistory, playGross } from '../../support/histories/gross-history.ts'
 import { drawIncidentHistory, playIncident } from '../../support/histories/incident-history.ts'
 import { drawInputHistory } from '../../support/histories/inputs/input-history.ts'
@@ -51,6 +52,7 @@ export const searches = {
   },
   followers: async (seed: number) => playFollowerSpread(seed),
   formats: async (seed: number) => (await playFormats(drawFormatHistory(seed))).violation,
+  shared: async (seed: number) => (await playShared(drawSharedHistory(seed))).violation,
   gross: async (seed: number) => (await playGross(drawGrossHistory(seed))).violation,
   incidents: async (seed: number) => (await playIncident(drawIncidentHistory(seed))).violation,
   inputs: async (seed: number) =>

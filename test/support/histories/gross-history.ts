@@ -5,14 +5,10 @@
  */
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { SlotName } from '../../../lib/core/cutover/state.ts'
-import { suspendsPass } from '../../../lib/core/records/node-faults.ts'
-import type { StatusReport } from '../../../lib/core/records/status-report.ts'
-import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { Draws } from '../core/client-traffic.ts'
 import { App } from './app.ts'
-import type { Process } from './network.ts'
 import type { Server } from './server.ts'
-import { World } from './world.ts'
+import { StatusWorld } from './status-world.ts'
 
 /**
  * - `age`: the release fails from some age of its process.
@@ -83,7 +79,7 @@ class FailingApp extends App {
   }
 }
 
-class GrossWorld extends World {
+class GrossWorld extends StatusWorld {
   declare traffic: number
   readonly history: GrossHistory
   readonly failingShare: number
@@ -99,7 +95,6 @@ class GrossWorld extends World {
   /** When each node first rolled back. */
   readonly rolledBack = new Map<Server, number>()
   readonly #watchedUntilMs = new Map<Server, number>()
-  readonly #statuses = new Map<Server, { atMs: number; report: StatusReport }>()
 
   constructor(history: GrossHistory) {
     const { seed, servers, rollout, isQuiet, traffic } = history
@@ -114,10 +109,6 @@ class GrossWorld extends World {
     const { cause, outageMs } = this.history
     const fromMs = this.fromMs + (cause === 'date after outage' ? outageMs + calmMs : 0)
     return cause !== 'age' && fromMs > (this.#watchedUntilMs.get(server) ?? Infinity)
-  }
-
-  isNew(release: string | null): boolean {
-    return this.checker.find(release)?.seq === 2
   }
 
   fails(release: string, startedMs: number): boolean {
@@ -137,27 +128,9 @@ class GrossWorld extends World {
     return new FailingApp(server, this)
   }
 
-  override async equip(server: Server, process: Process) {
-    const list = () =>
-      [...this.#statuses].map(([{ key }, { atMs, report }]) => ({
-        key,
-        ageMs: this.network.nowMs - atMs,
-        report
-      }))
-    Object.assign(process.status, { refresh: () => this.#publishStatus(server) })
-    const suspendersOf = (release: Uint8Array) =>
-      list()
-        .filter(({ report }) => suspendsPass(report.faults ?? {}, toZ32(release)))
-        .map(({ key }) => key)
-    Object.assign(process.status.table, { list, suspendersOf })
-    return await super.equip(server, process)
-  }
-
   override onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void {
-    if (event === 'edge' || event === 'analysis') this.#publishStatus(server)
-    if (this.checker.find(facts['release'])?.seq !== 2) return
-    const details = ['state', 'phase', 'result', 'reason', 'row'].map((name) => facts[name])
-    this.log(`${server.name} ${event} ${details.filter(Boolean).join(' ')}`)
+    super.onEvent(server, event, facts)
+    if (!this.isNew(facts['release'])) return
     const { nowMs } = this.network
     if (event === 'edge' && facts['state'] === 'back')
       this.rolledBack.set(server, this.rolledBack.get(server) ?? nowMs)
@@ -169,14 +142,6 @@ class GrossWorld extends World {
     if (event === 'completed' && !this.hasCompleted)
       this.failedAtCompletionMs = Math.max(0, ...this.failingMs.values())
     this.hasCompleted ||= event === 'completed'
-  }
-
-  #publishStatus(server: Server): void {
-    const publish = async (): Promise<void> => {
-      if (server.node === null) return
-      this.#statuses.set(server, { atMs: this.network.nowMs, report: await server.report() })
-    }
-    this.network.after(SECOND, () => void publish())
   }
 }
 

@@ -32,6 +32,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
       '',
       '--bad --runs 200',
       '--gross --runs 300',
+      '--shared --runs 96',
       '--incidents',
       '--proof --runs 300',
       '--machines --runs 300',

@@ -53,9 +53,9 @@ export function egressQuestion(context: RolloutContext): CheckOutcome | null {
 const statusPollMs = 5 * SECOND
 
 /** The members that see such a symptom. They say so in their status, since a pass is signed only once. */
-function suspenders(context: RolloutContext): readonly Bytes[] {
+function suspenders(context: RolloutContext, isForFollower = false): readonly Bytes[] {
   const { input, facts, wakeup } = context
-  const keys = input.network.suspendersOf?.(facts.id) ?? []
+  const keys = input.network.suspendersOf?.(facts.id, isForFollower) ?? []
   if (keys.length === 0) return keys
   const { trustsReports, blocksForSigners } = rulesOf(context)
   if (!(trustsReports || blocksForSigners) || isWidenedToAll(input.trustState, facts.id)) return []
@@ -69,9 +69,9 @@ export function suspendedPassBlock(context: RolloutContext): CheckOutcome | null
   const { input, facts } = context
   const { self, node, pool } = input
   if (self.member || node.running === null || equal(node.running, facts.id)) return null
-  const keys = includesId(facts.id, self.appliedNow) ? [] : suspenders(context)
+  const keys = includesId(facts.id, self.appliedNow) ? [] : suspenders(context, true)
   if (keys.length === 0 || keys.length <= Math.floor(pool.aggregate(facts.hex).n / 100)) return null
-  return result(false, 'requests fail, or a reading has become worse, on members that run it')
+  return result(false, 'members that took it have failed requests, crashes or a worse reading')
 }
 
 /** The nodes that block the rollout. One in a hundred is discounted, as failures are. */

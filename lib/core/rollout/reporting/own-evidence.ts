@@ -35,7 +35,7 @@ import {
   blocksForFailure,
   hasUnexplainedFailure
 } from './fault-attribution.ts'
-import { hasYieldedTurn, mayBeDamaged, mustWithdraw } from './withdrawal.ts'
+import { hasYieldedTurn, hasUnjudgedFailure, mustWithdraw } from './withdrawal.ts'
 import { checkpoints, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
 import {
@@ -240,7 +240,8 @@ function canaryOutcome(
     if (runsAwaitedRelease(context, run))
       return outcomeSince(context, enrolled, context.input.nowMs)
     if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter) return null
-    if (mayBeDamaged(context) || (!mustWithdraw(context) && !hasYieldedTurn(context))) return null
+    if (hasUnjudgedFailure(context) || (!mustWithdraw(context) && !hasYieldedTurn(context)))
+      return null
     const evidence = [draftOutcome(context, enrolled, encodeResult(withdrawal))]
     return { enrolment: { ...enrolled, seq: withdrawal.age }, evidence }
   }

@@ -1,5 +1,6 @@
 /** Decides when a node tells the fleet that it will not run a release, so that nobody waits for it. */
 import { equal } from '../../base/bytes.ts'
+import { SECOND } from '../../base/units.ts'
 import { hasPassed, type Reporter } from '../../evidence/reports/reporter.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
 import { isTooNew } from '../eligibility/operator-conditions.ts'
@@ -12,6 +13,8 @@ import { hasLeftOfferUnused } from '../progress/intermittent-offers.ts'
 import { hasHostFault } from './fault-attribution.ts'
 
 const lastingConditions = ['platform', 'requirements', 'dead-end'] as const
+/** A check of the machine that finds a fault wakes no decision. */
+const diagnosisPollMs = 5 * SECOND
 
 /** A withdrawn node takes part again as soon as this is no longer true. */
 export function mustWithdraw(context: RolloutContext): boolean {
@@ -23,17 +26,18 @@ export function mustWithdraw(context: RolloutContext): boolean {
 }
 
 /**
- * Whether both versions stay worse here, and another canary has not passed either. The release may then
- * damage machines, and a withdrawal would make room for one more.
+ * Whether the release has failed here for an unknown reason, so that a withdrawal would only expose one more
+ * node. The node keeps its place while it looks for the reason, or while another canary has not passed either.
  */
-export function mayBeDamaged(context: RolloutContext): boolean {
-  const { input, facts } = context
-  const isWorse = input.node.quarantine.some(
+export function hasUnjudgedFailure(context: RolloutContext): boolean {
+  const { input, facts, wakeup } = context
+  const unjudged = input.node.quarantine.find(
     ({ release, isInconclusive }) => isInconclusive === true && equal(release, facts.id)
   )
+  if (unjudged?.isDiagnosing === true) return !wakeup.reached(input.nowMs + diagnosisPollMs)
   const isOtherUnpassed = (node: Reporter): boolean =>
     !equal(node.key, input.self.nodeKey) && !hasPassed(node)
-  return isWorse && tallyOf(context).canaries.some(isOtherUnpassed)
+  return unjudged !== undefined && tallyOf(context).canaries.some(isOtherUnpassed)
 }
 
 /**

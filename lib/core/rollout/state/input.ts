@@ -279,8 +279,10 @@ export interface Quarantined {
   readonly tries?: number
   /** This machine cannot build the release from its source. */
   readonly cannotBuild?: boolean
-  /** Both versions have measured worse since the release first ran here. */
+  /** The release has failed here, and the node cannot tell why: both versions measure worse, or it is too busy. */
   readonly isInconclusive?: boolean
+  /** The node is still checking whether its machine explains the release's first failure. */
+  readonly isDiagnosing?: boolean
 }
 
 /** An upgrade as recorded in the node's journal. */
@@ -301,8 +303,8 @@ export interface NetworkFacts {
   readonly nameOf?: (nodeKey: Bytes) => string | null
   /** Why a node blocks its rollout, if known. Used only for display. */
   readonly blockReasonOf?: (nodeKey: Bytes) => string | null
-  /** The members whose status says that requests fail, or that a reading is worse, with this release. */
-  readonly suspendersOf?: (release: Bytes) => readonly Bytes[]
+  /** The members whose status speaks against this release, as `findSuspenders` counts them. */
+  readonly suspendersOf?: (release: Bytes, isForFollower?: boolean) => readonly Bytes[]
   /** The version of Upswell that a node reports: empty if it reports none, null if it is unknown. */
   readonly versionOf?: (nodeKey: Bytes) => string | null
   /** The `responsibility` that each node reports, this one included, by its key in hex. */

@@ -1,10 +1,11 @@
-/** States this node's step in a test of the old version, and finds out when the second attempt is its turn. */
+/** States this node's step in a test of the old version or its last crash, and finds out when the second attempt is its turn. */
 import { compare } from '../../../core/base/bytes.ts'
 import { noop } from '../../../core/base/noop.ts'
+import { DAY } from '../../../core/base/units.ts'
 import type { TurnRow } from '../../../core/blame/turn-rows.ts'
 import { networkRules } from '../../../core/evidence/modes.ts'
-import type { NodeFaults } from '../../../core/records/node-faults.ts'
-import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
+import { isCrashStep, type NodeFaults } from '../../../core/records/node-faults.ts'
+import { nextWindowMs, type Attempt } from '../../../core/rollout/analysis/driver.ts'
 import {
   awaitSecondAttempt,
   renewalMs,
@@ -13,7 +14,9 @@ import {
   type Step
 } from '../../../core/rollout/analysis/turns.ts'
 import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
+import { crashLifetimeMs } from '../../../core/rollout/progress/suspenders.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
+import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
 import { fleetOf } from './analysis-context.ts'
 
@@ -21,9 +24,20 @@ interface TurnKeeperDeps {
   readonly ports: Pick<NodePorts, 'clock'>
   readonly services: Pick<NodeDeps, 'authority' | 'gossip' | 'pool'>
   readonly options: Pick<NodeOptions, 'pair'>
+  readonly executor: Pick<CutoverExecutor, 'lastCrash'>
+  readonly isCompleted: (release: string) => boolean
   /** Requests a new rollout decision, which calls `follow` again. */
   readonly onChange: () => void
 }
+
+interface Crash {
+  readonly release: string
+  readonly step: 'crashed' | 'old-crashed'
+  readonly atMs: number
+}
+
+/** If the old version has crashed here within this time, crashes are a habit of the app. */
+const habitMs = DAY
 
 /** Nothing is stored, so the members agree anew after a restart of the daemon. */
 export class TurnKeeper {
@@ -32,6 +46,7 @@ export class TurnKeeper {
   #dueAfter = ''
   #current: { key: string; release: string; step: Step; state: string; sinceMs: number } | null =
     null
+  #crash: Crash | null = null
   #published = ''
   #cancelTimer = noop
 
@@ -40,7 +55,7 @@ export class TurnKeeper {
   }
 
   get fault(): Pick<NodeFaults, 'turn'> {
-    if (this.#current === null) return {}
+    if (this.#current === null) return this.#crashFault()
     const { release, step } = this.#current
     const isResult = step === 'passed' || step === 'failed'
     const forMs = isResult ? 0 : Math.floor(this.#stepMs / renewalMs) * renewalMs
@@ -60,7 +75,10 @@ export class TurnKeeper {
       .members()
       .filter(({ key, report }) => compare(key, own) !== 0 && report.hasStopped !== true)
       .map(({ key, ageMs, report: { running, faults } }) => {
-        const turn = faults?.turn?.release === release ? faults.turn : undefined
+        const turn =
+          faults?.turn?.release === release && !isCrashStep(faults.turn.step)
+            ? faults.turn
+            : undefined
         return {
           step: turn?.step ?? '',
           stepMs: turn?.forMs ?? 0,
@@ -81,6 +99,7 @@ export class TurnKeeper {
   follow(attempt: Attempt | null, settings: AnalysisSettings | null): TurnRow | null {
     const { ports, services, onChange } = this.#deps
     this.#cancelTimer()
+    this.#updateCrash(attempt, settings)
     this.#updateStep(attempt, settings)
     let row: TurnRow | null = null
     if (attempt !== null && settings !== null && this.awaitsOtherAttempt) {
@@ -103,6 +122,37 @@ export class TurnKeeper {
   get #stepMs(): number {
     const nowMs = this.#deps.ports.clock.steadyMs()
     return nowMs - (this.#current?.sinceMs ?? nowMs)
+  }
+
+  /** A `widen` accepts the crashes before it. */
+  #crashFault(): Pick<NodeFaults, 'turn'> {
+    if (this.#crash === null) return {}
+    const { ports, services } = this.#deps
+    const { release, step, atMs } = this.#crash
+    const ageMs = ports.clock.steadyMs() - atMs
+    const isAccepted = services.authority.trustState.controls.some(
+      ({ body }) =>
+        body.action === 'widen' &&
+        toZ32(body.release) === release &&
+        body.head.issuedMs >= ports.clock.wallMs() - ageMs
+    )
+    const forMs = Math.floor(ageMs / renewalMs) * renewalMs
+    return isAccepted || ageMs >= crashLifetimeMs ? {} : { turn: { release, step, forMs } }
+  }
+
+  #updateCrash(attempt: Attempt | null, settings: AnalysisSettings | null): void {
+    const { executor, isCompleted } = this.#deps
+    const [crash, before] = [executor.lastCrash, this.#crash]
+    if (crash === null || crash.atMs === before?.atMs) return
+    const isAnalysed = attempt?.release === crash.release && settings !== null
+    const isWatched =
+      !isCompleted(crash.release) ||
+      (isAnalysed && nextWindowMs(attempt.analysis, settings) !== null)
+    const isHabit =
+      before !== null &&
+      crash.atMs - before.atMs < habitMs &&
+      (before.step === 'old-crashed' || before.release !== crash.release)
+    this.#crash = { ...crash, step: isWatched && !isHabit ? 'crashed' : 'old-crashed' }
   }
 
   #updateStep(attempt: Attempt | null, settings: AnalysisSettings | null): void {

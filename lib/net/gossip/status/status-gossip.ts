@@ -14,6 +14,7 @@ import {
   type StatusOffer,
   type StatusRecord
 } from '../../../core/records/frames/status.ts'
+import { isCrashStep } from '../../../core/records/node-faults.ts'
 import { evictOldest, sampleItems } from '../../../core/base/collections.ts'
 import type { GossipContext } from '../context.ts'
 import type { Peer } from '../peer.ts'
@@ -273,7 +274,8 @@ export class StatusGossip {
   #turnOf({ key }: StatusRecord): string {
     const turn = this.table.reportOf(key)?.faults?.turn
     const isAwaited = turn && turn.step !== 'failing' && this.#context.pool.memberOf?.(key)
-    return isAwaited ? `${turn.step} ${turn.forMs}` : ''
+    // The record of a crash needs no renewal.
+    return isAwaited ? `${turn.step} ${isCrashStep(turn.step) ? 0 : turn.forMs}` : ''
   }
 
   /**

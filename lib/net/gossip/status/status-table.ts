@@ -1,31 +1,25 @@
 import { copy, fromHex, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import type { Clock } from '../../../core/base/ports.ts'
-import { DAY, HOUR, MINUTE } from '../../../core/base/units.ts'
+import { DAY, HOUR } from '../../../core/base/units.ts'
 import {
   statusRecordsMax,
   statusSigningInput,
   type StatusOffer,
   type StatusRecord
 } from '../../../core/records/frames/status.ts'
-import { suspendsPass } from '../../../core/records/node-faults.ts'
 import {
   analysisCodes,
   decodeStatusReport,
   type StatusReport
 } from '../../../core/records/status-report.ts'
+import { findSuspenders } from '../../../core/rollout/progress/suspenders.ts'
 import { hash } from '../../../core/trust/hash.ts'
 import { verify } from '../../../core/trust/keys.ts'
-import { toZ32 } from '../../../core/trust/z32.ts'
 import { orNull } from '../../../core/base/errors.ts'
 
 const retentionMs = 7 * DAY
 /** Older records are evicted before those of live nodes. */
 const staleMs = HOUR
-/**
- * A member renews a suspension every minute, so an older one is that of a member that has left. Peers do
- * not pass the step `failing` on at once, and so neither its end.
- */
-const suspensionMs = { failing: 2 * MINUTE, other: 15 * MINUTE }
 
 /** A node's latest report. */
 export interface KnownStatus {
@@ -57,7 +51,7 @@ export class StatusTable {
   readonly #entries = new Map<string, Entry>()
   #version = 0
   #worst: Entry | null = null
-  #suspending: readonly Entry[] | null = null
+  #hasSteps: boolean | null = null
   #responsibilities: ReadonlyMap<string, number> | null = null
 
   constructor(clock: Pick<Clock, 'steadyMs'>, network: Bytes, isMember: (key: Bytes) => boolean) {
@@ -115,7 +109,7 @@ export class StatusTable {
     if (evicted !== null) this.#entries.delete(evicted.id)
     this.#entries.set(id, entry)
     this.#version += 1
-    this.#worst = this.#responsibilities = this.#suspending = null
+    this.#worst = this.#responsibilities = this.#hasSteps = null
     return 'accepted'
   }
 
@@ -148,7 +142,11 @@ export class StatusTable {
   }
 
   list(): readonly KnownStatus[] {
-    return [...this.#entries.values()].flatMap((entry) => {
+    return this.#statusesOf([...this.#entries.values()])
+  }
+
+  #statusesOf(entries: readonly Entry[]): readonly KnownStatus[] {
+    return entries.flatMap((entry) => {
       const report = reportOf(entry)
       return report === null ? [] : [{ key: entry.record.key, ageMs: this.#ageOf(entry), report }]
     })
@@ -177,25 +175,19 @@ export class StatusTable {
     if (reason?.code === 'NO_PEERS') return reason.text
     const { state, text = null } = faults?.finding ?? {}
     if (state === 'standstill' || state === 'worse') return text
-    if (faults?.canary === undefined) return null
+    if (faults?.canary === undefined)
+      return faults?.turn?.step === 'crashed' ? 'the app has crashed since the upgrade' : null
     return faults.canary.members.length > 0
       ? 'other members became unavailable after the upgrade'
       : 'other members were unavailable for a while, and the trial continues'
   }
 
-  /** The members that have suspended their pass of a release, because requests fail or a reading is worse. */
-  suspendersOf(release: Bytes): readonly Bytes[] {
-    this.#suspending ??= [...this.#entries.values()].filter((entry) => {
-      const report = entry.isMember ? reportOf(entry) : null
-      return report?.faults?.turn !== undefined && report.hasStopped !== true
-    })
-    return this.#suspending
-      .filter((entry) => {
-        const { faults = {} } = reportOf(entry) ?? {}
-        const limitMs = suspensionMs[faults.turn?.step === 'failing' ? 'failing' : 'other']
-        return this.#ageOf(entry) < limitMs && suspendsPass(faults, toZ32(release))
-      })
-      .map(({ record }) => record.key)
+  /** The members whose status speaks against a release. */
+  suspendersOf(release: Bytes, isForFollower = false): readonly Bytes[] {
+    const members = (): readonly Entry[] =>
+      [...this.#entries.values()].filter((one) => one.isMember)
+    this.#hasSteps ??= members().some((entry) => reportOf(entry)?.faults?.turn !== undefined)
+    return this.#hasSteps ? findSuspenders(this.#statusesOf(members()), release, isForFollower) : []
   }
 
   /** The `responsibility` of the nodes that report one, by their keys in hex. */
@@ -225,7 +217,7 @@ export class StatusTable {
       if (this.#ageOf(entry) >= retentionMs) this.#entries.delete(entry.id)
       else entry.isMember = this.#isMember(entry.record.key)
     }
-    this.#worst = this.#responsibilities = this.#suspending = null
+    this.#worst = this.#responsibilities = this.#hasSteps = null
   }
 
   /** Null while there is room. */
