@@ -25,7 +25,7 @@ export interface PlanRules {
   readonly isIntermittent: boolean
   /** A step ends once it has its results. Otherwise the plan's time for it is the least. */
   readonly isPaced: boolean
-  /** Nodes go on comparing the release after their result. Only `fast` and programs that are rarely online do not. */
+  /** Nodes go on comparing the release after their result. Only programs that are rarely online do not. */
   readonly isWatched: boolean
   /** Several nodes of the queue upgrade at once. */
   readonly isPacedQueue: boolean
@@ -89,7 +89,7 @@ export function planRules(policy: Policy, { isWidenedToAll = false } = {}): Plan
       hasStages,
       isIntermittent,
       isPaced,
-      isWatched: isPaced || !(isFast || isIntermittent),
+      isWatched: isPaced || !isIntermittent,
       isPacedQueue: isPaced && !hasStages,
       isImmediate,
       widensEarly: isPaced || isImmediate,

@@ -169,7 +169,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'own-stages-unwatched': {
     description: 'only a paced plan watches a release after its result',
-    edits: [['core/evidence/modes.js', '!(isFast || isIntermittent)', 'false']],
+    edits: [['core/evidence/modes.js', 'isPaced || !isIntermittent', 'isPaced']],
     search: 'shares'
   },
   'gross-path-unnamed': {
