@@ -89,7 +89,7 @@ test('S105 a minority that signs "completed" for a halted release changes nothin
 })
 
 test('S105 two verdicts from one slot invalidate the slot, if the plan has no late halt', (t) => {
-  const ctx = fleet(5_000, undefined, 'fast')
+  const ctx = fleet(5_000, undefined, 'intermittent')
   const drawn = voters(ctx, 16)
   drawn.forEach((key) => vote(ctx, key, 'completed', 18))
   t.is(ctx.pool.verdicts(ctx.hex).tag, 'completed')

@@ -2,6 +2,7 @@
 import { MINUTE } from '../base/units.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
 import type { StatusReason } from '../records/status-reason.ts'
+import { analysisCodes } from '../records/status-report.ts'
 
 /**
  * Nodes wait for an outage without a limit, but a job that has deployed a bad release must fail. A
@@ -12,7 +13,7 @@ export const unresolvedMs = { whileWaiting: 10 * MINUTE, atTimeout: 2 * MINUTE }
 export interface UnresolvedTimes {
   /** The release has failed, and an outage would look the same. */
   readonly failureMs: number
-  /** A node asks the signers about a guess. */
+  /** A node asks the signers about a guess, or about a finding that only blocks the rollout. */
   readonly questionMs: number
 }
 
@@ -20,7 +21,7 @@ interface ReportingNode {
   readonly state: string
   readonly release: string | null
   readonly rollout: { readonly release: string } | null
-  readonly reason?: Pick<StatusReason, 'audience'> | null
+  readonly reason?: Partial<Pick<StatusReason, 'audience' | 'code'>> | null
   readonly faults?: NodeFaults | undefined
 }
 
@@ -47,7 +48,9 @@ export class UnresolvedFindings {
       (node) => hasUnexplainedFailure(node, release) || (isOver && cannotTryAgain(node))
     ).length
     const asking = online.filter(
-      (node) => node.release === release && node.faults?.finding?.state === 'question'
+      ({ release: running, faults, reason }) =>
+        running === release &&
+        (faults?.finding?.state === 'question' || reason?.code === analysisCodes.hold)
     ).length
     const rollout = `${release} ${view.resume}`
     const { atMs, hasFailure, hasQuestion } = this.#last

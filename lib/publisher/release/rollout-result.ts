@@ -154,9 +154,9 @@ function unresolvedVerdict(
   if (status?.unresolved === undefined || !equal(status.release.id, release.id)) return null
   const { failureMs, questionMs } = status.unresolved
   const hasFailure = failureMs >= unresolvedMs[when]
-  // A question ends by itself, except in a hotfix.
-  const countsQuestion = when === 'atTimeout' || planRules(release.body.policy).isHotfix
-  if (!hasFailure && !(countsQuestion && questionMs >= unresolvedMs[when])) return null
+  // Except in a hotfix, some questions end by themselves after a quarter of an hour.
+  const slack = when === 'atTimeout' || planRules(release.body.policy).isHotfix ? 1 : 2
+  if (!hasFailure && questionMs < slack * unresolvedMs[when]) return null
   const advice = hasFailure
     ? `It has not passed, but an outage would look the same, so the nodes keep trying. For their state, run: ota-publish nodes. If the release is at fault, run: ota-publish abort ${toShortZ32(release.id)}`
     : 'The finding has not been answered.'

@@ -277,13 +277,13 @@ test('the verdict of one member halts a queue, but not a staged plan', (t) => {
   t.alike(isHalted, [true, false])
 })
 
-test('the verdict of one member halts a completed queue only if it is watched', (t) => {
+test('the verdict of one member halts a completed queue under every plan', (t) => {
   const phases = [paced, small, compilePlan('fast', { nodes: 3 })].map((policy) => {
     const fleet = fleetOf(policy)
     fleet.until('completed')
     return phaseAfter(fleet, verdicts(fleet, 1, 3))
   })
-  t.alike(phases, ['halted', 'halted', 'completed'])
+  t.alike(phases, ['halted', 'halted', 'halted'])
 })
 
 test('a node of a large fleet does not take the outcome from a single voter', (t) => {

@@ -16,6 +16,7 @@ import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { describeVerification } from '../../../../lib/core/rollout/analysis/checks/verify.ts'
+import { analysisCodes } from '../../../../lib/core/records/status-report.ts'
 
 type Status = NonNullable<Parameters<typeof rolloutVerdict>[1]>
 
@@ -140,11 +141,11 @@ test('a completed rollout names every node that does not serve the release', (t)
 })
 
 /** The codes while waiting and at the timeout, after a node has had these faults for a minute each. */
-function codesAfter(minutes: readonly NodeFaults[], canaries = 1) {
+function codesAfter(minutes: readonly NodeFaults[], canaries = 1, row = {}) {
   const findings = new UnresolvedFindings()
   const rollout = { release: toZ32(release.id), phase: 'filling' }
   const times = minutes.map((faults, minute) => {
-    const nodes = [makeRow('a', { release: rollout.release, rollout, faults })]
+    const nodes = [makeRow('a', { release: rollout.release, rollout, faults, ...row })]
     return findings.observe(
       { ...rollout, nodes, view: { canaries, resume: 0 } },
       'filling',
@@ -159,6 +160,12 @@ function codesAfter(minutes: readonly NodeFaults[], canaries = 1) {
 
 const lasting = (length: number, faults: NodeFaults): NodeFaults[] =>
   Array.from({ length }, () => faults)
+
+test('a block that nobody answers ends the wait, once a question would have ended by itself', (t) => {
+  const reason = { code: analysisCodes.hold, text: 'the scheduled job bill keeps failing' }
+  const codes = [2, 4, 20, 21].map((length) => codesAfter(lasting(length, {}), 1, { reason }))
+  t.alike(codes, ['- -', '- STALLED', '- STALLED', 'STALLED STALLED'])
+})
 
 test('a failure that may be an outage ends the wait after ten minutes', (t) => {
   const finding = describeVerification({
