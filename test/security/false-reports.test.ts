@@ -32,7 +32,7 @@ const keyOf = (i: number): Bytes => hash([Uint8Array.of(11, i & 255, (i >> 8) & 
 function fleet(
   nodes: number,
   operatorOf: (hex: string) => string = () => 'one',
-  preset: 'small' | 'standard' | 'fast' = nodes <= 50 ? 'small' : 'standard'
+  preset: 'small' | 'standard' | 'intermittent' = nodes <= 50 ? 'small' : 'standard'
 ) {
   const policy = compilePlan(preset, { nodes })
   const release = makeRelease(network.id, { head: headUnder(1, network.id, testNowMs), policy })

@@ -60,7 +60,10 @@ export interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
 
 /** Builds the input for a rollout decision. */
 export function buildDecisionInput(
-  services: Pick<NodeDeps, 'pool' | 'gossip' | 'readings' | 'responsibility' | 'partFaults'>,
+  services: Pick<
+    NodeDeps,
+    'pool' | 'gossip' | 'readings' | 'responsibility' | 'partFaults' | 'hasFoundHostFault'
+  >,
   options: NodeOptions,
   current: DecisionState,
   time: { readonly nowMs: number; readonly steadyMs: number }

@@ -48,9 +48,8 @@ const errorsFromMs = 25 * MINUTE
 const habitMs = 7 * MINUTE
 
 class CrashingApp extends App {
-  /** When it first started the release, and when it last did. */
-  firstStartMs = Infinity
-  startMs = Infinity
+  /** When it last started the release. */
+  startedMs = Infinity
   hasFoundFault = false
   readonly #world: SharedWorld
 
@@ -61,7 +60,7 @@ class CrashingApp extends App {
 
   override failsRequests(release: string): boolean {
     const { history, network } = this.#world
-    const isOld = network.nowMs >= this.startMs + errorsFromMs
+    const isOld = network.nowMs >= this.startedMs + errorsFromMs
     return history.cause === 'late errors' && this.#world.isNew(release) && isOld
   }
 
@@ -79,7 +78,7 @@ class CrashingApp extends App {
     if (!this.#world.isNew(release)) return super.onStarted(slot)
     const isFirst = !started.includes(this)
     if (isFirst) started.push(this)
-    this.firstStartMs = Math.min(this.firstStartMs, (this.startMs = network.nowMs))
+    this.startedMs = network.nowMs
     const isFaulty = history.cause === 'busy and faulty' && started[0] === this
     if (history.cause === 'busy' && !isFirst) return this.crash(slot)
     if (history.cause === 'busy' || isFaulty) {
@@ -146,7 +145,7 @@ class SharedWorld extends StatusWorld {
     this.isHalted ||= event === 'halted'
     if (event === 'edge' && facts['state'] === 'back' && !this.rollbacks.has(server))
       this.rollbacks.set(server, {
-        onsetMs: (server.app as CrashingApp).startMs + errorsFromMs,
+        onsetMs: (server.app as CrashingApp).startedMs + errorsFromMs,
         atMs: nowMs
       })
     if (facts['state'] === 'retrying' && !this.testedMs.has(server))

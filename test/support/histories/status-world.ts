@@ -16,7 +16,7 @@ export class StatusWorld extends World {
   override async equip(server: Server, process: Process) {
     const list = () =>
       [...this.#statuses].map(([{ key }, { atMs, report }]) => ({
-        key,
+        key: key!,
         ageMs: this.network.nowMs - atMs,
         report
       }))
