@@ -58,12 +58,14 @@ export interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
   readonly stops?: Partial<NodeFacts> | undefined
 }
 
+type Services = Pick<
+  NodeDeps,
+  'pool' | 'gossip' | 'readings' | 'responsibility' | 'partFaults' | 'hasFoundHostFault'
+>
+
 /** Builds the input for a rollout decision. */
 export function buildDecisionInput(
-  services: Pick<
-    NodeDeps,
-    'pool' | 'gossip' | 'readings' | 'responsibility' | 'partFaults' | 'hasFoundHostFault'
-  >,
+  services: Services,
   options: NodeOptions,
   current: DecisionState,
   time: { readonly nowMs: number; readonly steadyMs: number }

@@ -2,7 +2,6 @@
 import { memoize } from '../../base/memoize.ts'
 import {
   analysisRows,
-  untestableRow,
   type AnalysisFacts,
   type AnalysisRow,
   type BlameSignal
@@ -50,13 +49,6 @@ export function blameKindOf({ kind }: Finding): BlameSignal {
 export function blameSignalOf({ finding, outputs: [output] }: Analysis): BlameSignal {
   if (finding?.kind === 'output' && output !== undefined) return outputSignals[output.kind]
   return finding === null ? 'requests' : blameKindOf(finding)
-}
-
-/** Whether the node asks the signers about a gross failure, or about failed requests that it cannot test. */
-export function asksAboutFailures(analysis: Analysis): boolean {
-  const { question, gross, decidedBy } = analysis
-  const isUntested = decidedBy === untestableRow && blameSignalOf(analysis) === 'requests'
-  return question !== null && (Boolean(gross?.found) || isUntested)
 }
 
 /** Where a check has made its finding. */

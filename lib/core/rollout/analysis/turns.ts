@@ -7,7 +7,7 @@ import { turnRows, type TurnFacts, type TurnRow } from '../../blame/turn-rows.ts
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { hasPassed, type Analysis } from './analysis.ts'
 import { isFailingGrossly } from './checks/requests/gross-failure.ts'
-import { asksAboutFailures } from './blame.ts'
+import { untestableRow } from '../../blame/analysis-rows.ts'
 
 /**
  * - `failing`: a gross failure may have begun, or the node asks the signers about failed requests.
@@ -227,4 +227,12 @@ export function awaitSecondAttempt(
     isOpenNetwork,
     isOverdue: waitedMs >= ageMs + settings.extendedMs
   })
+}
+
+/** Whether the node asks the signers about a gross failure, or about failed requests that it cannot test. */
+export function asksAboutFailures(analysis: Analysis): boolean {
+  const { question, gross, decidedBy } = analysis
+  const isUntested =
+    decidedBy === untestableRow && ['errors', 'unanswered'].includes(analysis.finding?.kind ?? '')
+  return question !== null && (Boolean(gross?.found) || isUntested)
 }

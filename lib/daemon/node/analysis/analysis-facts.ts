@@ -33,7 +33,7 @@ import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { RollbackCheck } from '../../../core/rollout/analysis/checks/requests/rollback-check.ts'
 import { blockReasonOf, describeFinding } from '../../../core/rollout/analysis/checks/list.ts'
-import { asksAboutFailures } from '../../../core/rollout/analysis/blame.ts'
+import { asksAboutFailures } from '../../../core/rollout/analysis/turns.ts'
 
 type AnalysisFacts = NonNullable<NodeFacts['analysis']>
 
