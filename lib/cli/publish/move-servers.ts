@@ -20,7 +20,8 @@ import { makeInvite, writeInvite } from '../../publisher/drafts/invite.ts'
 import { withObserver, type Observation } from '../../publisher/fleet/with-observer.ts'
 import { readerPairOf } from '../../publisher/keys/key-store.ts'
 import { syncUntil } from '../../publisher/network/peer-session.ts'
-import { isPrivateNetwork, writeKeyRecord } from '../../publisher/private/key-record.ts'
+import { writeKeyRecord } from '../../publisher/private/key-record.ts'
+import { isPrivateNetwork } from '../../publisher/private/usable-record.ts'
 import {
   assignSlots,
   movableServers,

@@ -13,7 +13,7 @@ import type { PublisherHome } from '../../publisher/trust-store.ts'
 import { isOtaError, OtaError, attempt } from '../../core/base/errors.ts'
 import { listedInvites } from '../../core/trust/private/current-group.ts'
 import { equal, type Bytes } from '../../core/base/bytes.ts'
-import { isPrivateNetwork } from '../../publisher/private/key-record.ts'
+import { isPrivateNetwork } from '../../publisher/private/usable-record.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import { listIssuedInvites, readInvite } from '../../publisher/drafts/invite.ts'
 import {

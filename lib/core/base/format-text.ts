@@ -1,11 +1,9 @@
 /**
- * Text for messages: escaping, tables, plurals, progress, suggestions for misspelled names, and
+ * Text for messages: escaping, tables, plurals, suggestions for misspelled names, and
  * commands that can be pasted into a shell.
  */
 import { closest, distance } from 'fastest-levenshtein'
 import { fromText, toText } from './bytes.ts'
-import { formatDuration } from './quantities.ts'
-import { formatSize, SECOND } from './units.ts'
 
 const MAX_TEXT_BYTES = 4_096
 
@@ -60,14 +58,6 @@ export function messageWithErrno(failure: {
   const { message, errno } = failure
   // oxlint-disable-next-line messages/no-matching -- It looks for the system's code.
   return errno === null || message.includes(errno) ? message : `${message} (${errno})`
-}
-
-/** Formats `12.0 MB of 95.0 MB, 7 s left`. The estimate assumes a constant rate, after a second. */
-export function formatProgress(bytes: number, totalBytes: number, elapsedMs: number): string {
-  const sizes = `${formatSize(bytes)} of ${formatSize(totalBytes)}`
-  if (bytes === 0 || bytes >= totalBytes || elapsedMs < SECOND) return sizes
-  const leftMs = (elapsedMs * (totalBytes - bytes)) / bytes
-  return `${sizes}, ${formatDuration(Math.ceil(leftMs / SECOND) * SECOND)} left`
 }
 
 const editsMax = 2

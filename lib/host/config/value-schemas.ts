@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import { isOtaError, attempt } from '../../core/base/errors.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
 import type { Window } from '../../core/records/authority/policy.ts'
-import { parseMirrorLocation } from '../../core/records/mirror.ts'
+import { parseMirrorLocation } from '../../core/records/mirror-location.ts'
 import { isReservedEnv } from '../../core/records/ota-json/commands.ts'
 import { headerProblem } from '../../core/records/ota-json/probe-headers.ts'
 import {

@@ -26,18 +26,14 @@ import { parseBootstrap } from '../../net/gossip/discovery/peer-address.ts'
 import { describeRunningRelease } from '../../net/gossip/versions/hello.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import { openIdentity, type Identity } from '../../net/replica/identity.ts'
-import {
-  addressesInInvite,
-  createNetwork,
-  inviteDefaults,
-  openPeerCache
-} from '../../net/replica/network.ts'
+import { createNetwork, openPeerCache } from '../../net/replica/network.ts'
+import { addressesInInvite, inviteDefaults } from '../../net/replica/invite-addresses.ts'
 import type { SubscribeOptions } from './subscribe-types.ts'
 import type { CipherLookup } from '../../core/trust/private/core-cipher.ts'
 import { type Own, openReplica } from '../../net/replica/replication.ts'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { coresOf } from '../../core/records/authority/platforms.ts'
-import { selectArtifact } from '../../core/rollout/eligibility/eligibility.ts'
+import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { StoreOptions } from '../../net/feed/store-session.ts'
 

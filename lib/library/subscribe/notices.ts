@@ -9,7 +9,7 @@ import {
   type RequirementFacts,
   type Requirements
 } from '../../core/records/ota-json/requirements.ts'
-import { selectArtifact } from '../../core/rollout/eligibility/eligibility.ts'
+import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
 import { isRollbackRelease, rolledBackBy } from '../../core/rollout/plan/rollback-release.ts'
 import { includesId } from '../../core/rollout/state/input.ts'
 import { floors, refusals } from '../../core/trust/queries/release-permission.ts'

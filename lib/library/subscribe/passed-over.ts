@@ -1,6 +1,6 @@
 /** Finds the notes of the releases that lie between an installed version and its update. Pure. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
-import { selectArtifact } from '../../core/rollout/eligibility/eligibility.ts'
+import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
 import { earlierCopies, rolledBackBy } from '../../core/rollout/plan/rollback-release.ts'
 import type { Decided } from './lost-turn.ts'
 import { newerReleases } from './notices.ts'

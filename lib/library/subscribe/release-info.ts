@@ -1,7 +1,7 @@
 /** Platform-specific views of a release. */
 import { OtaError } from '../../core/base/errors.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
-import { selectArtifact } from '../../core/rollout/eligibility/eligibility.ts'
+import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { ReleaseInfo } from './subscribe-types.ts'

@@ -8,7 +8,7 @@ import type { FileLock } from '../../host/system/file-lock.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import type { OnlineSession, SessionDeps } from './io.ts'
 import { staysOnline } from './options.ts'
-import { offline, paused, statusFile, statusFormat } from './check-result.ts'
+import { offline, paused, statusFile, statusFormat } from './shared-status.ts'
 import type { UpdaterState } from './state.ts'
 import type { CheckResult, UpdateOptions } from './types.ts'
 

@@ -32,7 +32,8 @@ import { applyVerdict, versionsOf } from './metric-verdict.ts'
 import { installedFolders } from './installed-folders.ts'
 import { staysOnline } from './options.ts'
 import { BundledVersion } from './bundled-version.ts'
-import { offline, statusFile, statusFormat, toCheckResult } from './check-result.ts'
+import { toCheckResult } from './check-result.ts'
+import { offline, statusFile, statusFormat } from './shared-status.ts'
 import {
   afterFailure,
   afterRollback,

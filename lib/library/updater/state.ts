@@ -8,7 +8,7 @@ import type {
   ReleaseNotes,
   SubscribeOptions
 } from '../subscribe/subscribe-types.ts'
-import { noticeFields, passedOverFormat } from './check-result.ts'
+import { noticeFields, passedOverFormat } from './shared-status.ts'
 import type { CheckOptions } from './types.ts'
 
 export interface StoredVersion {

@@ -18,7 +18,7 @@ import { MetricRecorder } from './metric-recorder.ts'
 import { checkUpdateOptions, staysOnline } from './options.ts'
 import { RunWatch } from './run-watch.ts'
 import { otherInstances, settleRuns } from './runs.ts'
-import { offline } from './check-result.ts'
+import { offline } from './shared-status.ts'
 import {
   afterConfirm,
   afterFailure,

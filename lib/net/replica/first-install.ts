@@ -1,7 +1,7 @@
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { feedBlocksKept } from '../../core/base/limits.ts'
 import { MINUTE } from '../../core/base/units.ts'
-import { selectArtifact } from '../../core/rollout/eligibility/eligibility.ts'
+import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
 import type { ReleaseSources } from '../../core/rollout/state/input.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'

@@ -1,19 +1,15 @@
 import { feedKey } from '../../core/artifact/core-hasher.ts'
 import type { Authority } from '../../core/authority/authority.ts'
 import { equal, fromText, toText } from '../../core/base/bytes.ts'
-import { orNull } from '../../core/base/errors.ts'
 import type { Clock, Disk, Log, Random } from '../../core/base/ports.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import type { Pool } from '../../core/evidence/pool.ts'
-import { addressesOf, type InviteAddresses } from '../../core/records/authority/invite-addresses.ts'
-import { decodeInviteFile } from '../../core/records/signer-exchange.ts'
 import { newestCompleted } from '../../core/rollout/outcome/in-service.ts'
 import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { variablesDigest } from '../../core/trust/state/variable-changes.ts'
-import { tryDecodeZ32 } from '../../core/trust/z32.ts'
 import type { PeerCacheStore } from '../gossip/discovery/peer-cache.ts'
 import { GossipNetwork } from '../gossip/gossip-network.ts'
 import type { GossipOptions, PeerView } from '../gossip/options.ts'
@@ -88,27 +84,6 @@ export function hasStatementsOf(
     digest !== null &&
     equal(digest, own) &&
     (!variables || equal(variables, variablesDigest(trustState)))
-}
-
-/** Defaults for the settings that a node's owner has not made. */
-export interface InviteDefaults extends InviteAddresses {
-  readonly host: string | null
-}
-
-/** A network that exists only on loopback keeps its nodes there. */
-export function inviteDefaults({ peers, bootstrap }: InviteAddresses): InviteDefaults {
-  const all = [...peers, ...(bootstrap ?? [])]
-  const isLocal =
-    bootstrap !== null &&
-    all.length > 0 &&
-    all.every((text) => /^(?:tcp:\/\/)?(?:127\.|localhost:|\[::1\]:)/.test(text))
-  return { peers, bootstrap, host: isLocal ? '127.0.0.1' : null }
-}
-
-/** Returns null for invalid text too: a member no longer depends on its invite. */
-export function addressesInInvite(text: string): InviteAddresses | null {
-  const bytes = tryDecodeZ32(text)
-  return bytes && orNull(() => addressesOf(decodeInviteFile(bytes).invite))
 }
 
 /** Far more than 256 addresses need. A larger file is ignored. */

@@ -20,7 +20,7 @@ import { outdatedError, refuseTakenNumber, whyOutdated } from '../drafts/outdate
 import { draftFromStatement, isValidEntry, withEntries, type Draft } from '../drafts/request.ts'
 import { isNamedDrawSigner } from '../drafts/sign.ts'
 import { eligibleSigners, neededSigners, tally, type SignatureCount } from '../drafts/tally.ts'
-import { refuseStaleKey } from '../private/key-record.ts'
+import { refuseStaleKey } from '../private/usable-record.ts'
 
 export interface OpenRequest {
   /** With the signatures so far. */

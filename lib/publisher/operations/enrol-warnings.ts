@@ -10,7 +10,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { contentOf, countOf, without, withoutRevokesOf } from '../drafts/kept-revocations.ts'
 import type { Operation } from '../context.ts'
 import { nameInvites, replaceInviteSteps } from '../private/record-warnings.ts'
-import { isPrivateNetwork } from '../private/key-record.ts'
+import { isPrivateNetwork } from '../private/usable-record.ts'
 
 type Out = Pick<Operation, 'out'>
 

@@ -12,7 +12,7 @@ import { decodeRequest } from '../../core/records/signer-exchange.ts'
 import { hash } from '../../core/trust/hash.ts'
 import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { hasCurrentKey } from '../private/key-record.ts'
+import { hasCurrentKey } from '../private/usable-record.ts'
 import { orNull } from '../../core/base/errors.ts'
 
 /** After this time a draft is made anew, for the current fleet, unless others may be signing it. */

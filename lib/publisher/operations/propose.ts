@@ -34,7 +34,7 @@ import { withTesters } from '../../core/records/authority/pace-extension.ts'
 import { resolveInHome } from '../home/release-argument.ts'
 import { warnOfExpiry } from '../home/trust-renewal.ts'
 import { matchingArtifact, previousRelease } from '../pack/previous-release.ts'
-import { isPrivateNetwork } from '../private/key-record.ts'
+import { isPrivateNetwork } from '../private/usable-record.ts'
 import {
   asCheckedRollback,
   asHotfix,

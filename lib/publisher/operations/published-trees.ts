@@ -33,7 +33,7 @@ import {
 import { findBaseTrees } from '../patches/base-trees.ts'
 import { withWorkFolder } from '../home/work-folder.ts'
 import type { PublisherContext, Operation } from '../context.ts'
-import { isPrivateNetwork } from '../private/key-record.ts'
+import { isPrivateNetwork } from '../private/usable-record.ts'
 import { cacheSource } from '../home/source-cache.ts'
 import { buildPublished } from '../network/release-cores.ts'
 import { releaseName } from '../release/select.ts'

@@ -4,7 +4,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import type { PublisherContext } from '../context.ts'
 import { cachedPatchIndex } from '../home/patch-cache.ts'
-import { cachedCipher } from '../private/core-keys.ts'
+import { cachedCipher } from '../private/cipher-cache.ts'
 
 /** Download size of an update from an earlier tree. */
 export interface Download {

@@ -1,48 +1,16 @@
-/**
- * The keys of private cores on a publisher: finding them, and keeping them in the home beside the
- * cached plaintext.
- */
-import { concat, equal, toHex } from '../../core/base/bytes.ts'
+/** Finds the keys of private cores for a publisher. */
+import { toHex } from '../../core/base/bytes.ts'
 import { DelegatingError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { CoreRef, Release } from '../../core/records/authority/release.ts'
-import { hash } from '../../core/trust/hash.ts'
 import type { CipherLookup, CoreCipher } from '../../core/trust/private/core-cipher.ts'
 import { openRelease, privateReleaseOf } from '../../core/trust/private/release-keys.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { toZ32 } from '../../core/trust/z32.ts'
 import { readSlotKeys } from '../../net/replica/slot-keys.ts'
 import type { PublisherContext } from '../context.ts'
 import { requireAuthority } from '../trust-store.ts'
-
-function keyFile({ paths }: PublisherContext, { key }: CoreRef): string {
-  return `${paths.packs}/${toZ32(key)}.cipher`
-}
-
-export async function saveCipher(
-  publisher: PublisherContext,
-  core: CoreRef,
-  { plain, key }: CoreCipher
-): Promise<void> {
-  await publisher.disk.makeFolder(publisher.paths.packs, 0o700)
-  const keys = concat([plain.key, key])
-  await publisher.disk.writeDurable(keyFile(publisher, core), concat([keys, hash([keys])]))
-}
-
-/** Null for a public core, and for a private one that this home has not opened. */
-export async function cachedCipher(
-  publisher: PublisherContext,
-  core: CoreRef
-): Promise<CoreCipher | null> {
-  const bytes = await publisher.disk.read(keyFile(publisher, core))
-  if (bytes === null || !equal(hash([bytes.subarray(0, 64)]), bytes.subarray(64))) return null
-  return { plain: { ...core, key: bytes.slice(0, 32) }, key: bytes.slice(32, 64) }
-}
-
-export async function removeCipher(publisher: PublisherContext, core: CoreRef): Promise<void> {
-  await publisher.disk.remove(keyFile(publisher, core))
-}
+import { saveCipher, cachedCipher } from './cipher-cache.ts'
 
 /**
  * Null if the release is public. Tries the cache, the home's own slot and then a signer's key, which

@@ -24,8 +24,8 @@ import { withOldestVersion } from '../pack/older-nodes.ts'
 import { withPackedBlocks } from '../pack/packed-blocks.ts'
 import { cachedPatches } from '../home/patch-cache.ts'
 import { sourceCore } from '../pack/source-core.ts'
-import { saveCipher } from './core-keys.ts'
-import { requireUsableRecord } from './key-record.ts'
+import { saveCipher } from './cipher-cache.ts'
+import { requireUsableRecord } from './usable-record.ts'
 import { warnOfKeyRecord } from './record-warnings.ts'
 
 /**

@@ -17,7 +17,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { PublisherContext, Operation } from '../context.ts'
 import { currentTrust } from '../drafts/control.ts'
 import { listIssuedInvites } from '../drafts/invite.ts'
-import { isPrivateNetwork } from './key-record.ts'
+import { isPrivateNetwork } from './usable-record.ts'
 
 type Out = Pick<Operation, 'out'>
 

@@ -16,7 +16,7 @@ import {
 } from '../../core/variables/current.ts'
 import { currentTrust, statementHead } from '../drafts/control.ts'
 import { createDraft, type Draft } from '../drafts/request.ts'
-import { requireUsableRecord } from '../private/key-record.ts'
+import { requireUsableRecord } from '../private/usable-record.ts'
 
 /** The key record must have room for the keys of releases too. */
 const groupsMax = earlierGroupsMax - 32

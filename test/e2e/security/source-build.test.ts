@@ -14,7 +14,7 @@ import { makeBundle, type GitBundleSource } from '../../../lib/host/builder/git.
 import type { BuildWorkspace } from '../../../lib/host/builder/workspace.ts'
 import type { Artifact, Source } from '../../../lib/core/records/authority/release.ts'
 import { recipeFile } from '../../../lib/core/records/build-recipe.ts'
-import { selectArtifact } from '../../../lib/core/rollout/eligibility/eligibility.ts'
+import { selectArtifact } from '../../../lib/core/rollout/eligibility/select-artifact.ts'
 import { hash } from '../../../lib/core/trust/hash.ts'
 import { requireJail, packSource } from '../../../lib/publisher/pack/source-core.ts'
 import {

@@ -1,5 +1,5 @@
 /** `ota-node config show` and `config check`. */
-import { withoutLogin } from '../../../core/records/mirror.ts'
+import { withoutLogin } from '../../../core/records/mirror-location.ts'
 import { attempt, isOtaError } from '../../../core/base/errors.ts'
 import { findUser } from '../../../host/sandbox/privileges/app-user.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'

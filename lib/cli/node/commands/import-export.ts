@@ -103,7 +103,7 @@ async function withoutDaemon<T>(
   config: NodeConfig,
   work: (storage: BundleStorage, platform: string) => Promise<T>
 ): Promise<T> {
-  const { withLockedHome } = await import('../../../daemon/bundles/home-storage.ts')
+  const { withLockedHome } = await import('../../../daemon/bundles/without-daemon.ts')
   const { platform } = await import('../../../daemon/bundles/home-storage.ts')
   return await withLockedHome(resolveHome(context), config, (storage) => work(storage, platform))
 }

@@ -1,5 +1,5 @@
 import type { Code } from '../../../core/base/error-codes.ts'
-import { hasOnlyOneRelease, type OtherReleases } from '../../../core/cutover/rollback-target.ts'
+import { hasOnlyOneRelease, type OtherReleases } from '../../../core/cutover/only-release.ts'
 import { hasRecovered, recoveredText } from '../../../core/problems/observation.ts'
 import { probeFault } from '../../../core/records/node-faults.ts'
 import type { StatusView } from '../../../daemon/node/views/views.ts'

@@ -1,5 +1,5 @@
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
-import { hasOnlyOneRelease } from '../../../core/cutover/rollback-target.ts'
+import { hasOnlyOneRelease } from '../../../core/cutover/only-release.ts'
 import { hasRecovered, recoveredText } from '../../../core/problems/observation.ts'
 import {
   awaitsPlannedSwitch,

@@ -30,7 +30,7 @@ import { releaseObjections } from '../../../publisher/network/evidence-sync.ts'
 import { abortWithoutRollback } from '../../../publisher/review/one-way.ts'
 import { draftRetirement } from '../../../publisher/drafts/retire.ts'
 import { readKnownNodes, retentionMs } from '../../../publisher/members/known-nodes.ts'
-import { continueDraft } from '../cosigning/ask-stored.ts'
+import { continueDraft } from '../cosigning/continue-draft.ts'
 
 /** Maximum number of stages in a plan. */
 const STAGES_MAX = 64

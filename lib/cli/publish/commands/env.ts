@@ -26,18 +26,15 @@ import {
   type SyncResult
 } from '../../../publisher/network/sync-need.ts'
 import { checkChannel } from '../../../publisher/operations/channel-defaults.ts'
-import {
-  isPrivateNetwork,
-  requireUsableRecord,
-  writeKeyRecord
-} from '../../../publisher/private/key-record.ts'
+import { writeKeyRecord } from '../../../publisher/private/key-record.ts'
+import { isPrivateNetwork, requireUsableRecord } from '../../../publisher/private/usable-record.ts'
 import { warnOfExposure } from '../../../publisher/private/record-warnings.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { draftChange, type Assignment } from '../../../publisher/variables/draft-change.ts'
 import { changeToUndo, previousValues } from '../../../publisher/variables/undo.ts'
 import type { Output } from '../../shared/output.ts'
 import { withKeyboard, type CommandContext, type CommandResult } from '../../shared/program.ts'
-import { continueDraft } from '../cosigning/ask-stored.ts'
+import { continueDraft } from '../cosigning/continue-draft.ts'
 import { openHome } from '../home.ts'
 import { readUserFile } from '../io.ts'
 import { online } from '../network-options.ts'

@@ -28,7 +28,7 @@ import { openHome } from '../home.ts'
 import type { SyncRequest } from '../sync-request.ts'
 import { syncBeforeDecision } from '../publish-intent.ts'
 import { withSyncedView, type SyncedView } from '../synced-view.ts'
-import { continueDraft } from '../cosigning/ask-stored.ts'
+import { continueDraft } from '../cosigning/continue-draft.ts'
 import { askFollowers, printSupport } from '../era-followers.ts'
 import type { FollowerSupport } from '../../../publisher/fleet/follower-eras.ts'
 

@@ -5,7 +5,7 @@ import { listKeys } from '../../../publisher/keys/key-store.ts'
 import { nodeStates } from '../../../core/records/status-report.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { countLine, coverageLine, nodeTable, requirePeers } from '../output/nodes.ts'
-import { isPrivateNetwork } from '../../../publisher/private/key-record.ts'
+import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
 

@@ -7,11 +7,8 @@ import type { PublisherContext } from '../../../publisher/context.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
 import { readerPairOf, type SigningKey } from '../../../publisher/keys/key-store.ts'
 import { syncUntil } from '../../../publisher/network/peer-session.ts'
-import {
-  isPrivateNetwork,
-  writeKeyRecord,
-  type KeyChange
-} from '../../../publisher/private/key-record.ts'
+import { writeKeyRecord, type KeyChange } from '../../../publisher/private/key-record.ts'
+import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
 import { requireAuthority, type PublisherHome } from '../../../publisher/trust-store.ts'
 import { decodeInviteFile, type InviteFile } from '../../../core/records/signer-exchange.ts'

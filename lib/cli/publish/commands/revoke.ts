@@ -23,11 +23,8 @@ import { nodeLabel } from '../../../publisher/members/find-node.ts'
 import { readKnownNodes } from '../../../publisher/members/known-nodes.ts'
 import { revokeWarnings } from '../../../publisher/members/majority-warnings.ts'
 import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
-import {
-  isPrivateNetwork,
-  writeKeyRecord,
-  type KeyChange
-} from '../../../publisher/private/key-record.ts'
+import { writeKeyRecord, type KeyChange } from '../../../publisher/private/key-record.ts'
+import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { warnOfExposure, warnOfRecordSize } from '../../../publisher/private/record-warnings.ts'
 import { requireAuthority, type PublisherHome } from '../../../publisher/trust-store.ts'
 import { draftConfirmations } from '../../../publisher/variables/draft-confirmation.ts'

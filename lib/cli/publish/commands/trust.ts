@@ -32,7 +32,7 @@ import { openSyncedHome, type SyncedHome } from '../home.ts'
 import { syncBeforeDecision } from '../publish-intent.ts'
 import { readerKeys, signerRoles } from '../../../core/trust/private/readers.ts'
 import { trustLifetimeMs } from '../../../publisher/drafts/draft-trust.ts'
-import { continueDraft } from '../cosigning/ask-stored.ts'
+import { continueDraft } from '../cosigning/continue-draft.ts'
 import { listKeys } from '../../../publisher/keys/key-store.ts'
 
 /** `trust show`: prints the current roles and thresholds. */

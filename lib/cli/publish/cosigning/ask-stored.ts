@@ -1,6 +1,6 @@
 /** `--ask` for decisions and for `commit`, which keep their signatures in a stored request. */
 import { resolve } from 'node:path'
-import { equal, type Bytes } from '../../../core/base/bytes.ts'
+import { equal } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import {
@@ -10,18 +10,14 @@ import {
   type OpenRequest
 } from '../../../publisher/cosigning/open-request.ts'
 import {
-  findContinued,
-  intentOf,
   storedOrNew,
   storeRequest,
   type StoredRequest
 } from '../../../publisher/cosigning/stored-requests.ts'
-import { currentTrust } from '../../../publisher/drafts/control.ts'
-import { draftName, withEntries, type Draft } from '../../../publisher/drafts/request.ts'
+import { withEntries } from '../../../publisher/drafts/request.ts'
 import { withPeer } from '../../../publisher/network/peer-session.ts'
 import type { Commit } from '../../../publisher/operations/commit.ts'
 import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
-import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { openHome } from '../home.ts'
 import { online } from '../network-options.ts'
@@ -73,27 +69,4 @@ export async function completeCommit(
   const file = isFile ? resolve(commit.requestName) : null
   const complete = await askForStored(context, { ...stored, request, file }, { delegate, trustId })
   return { ...including((await openHome(context)).authority.trustState, complete), isSynced: false }
-}
-
-/** A draft that a repeated command can find again. */
-export interface RepeatableDraft extends Draft {
-  readonly origin?: { readonly intent: string; readonly trustId: Bytes }
-}
-
-/**
- * Returns the draft of an earlier run of this command, with its signatures, if either run has
- * `--ask`. Otherwise returns `fresh`. `stable` is as for `intentOf`.
- */
-export async function continueDraft(
-  { flags, out }: CommandContext,
-  { publisher, authority: { trustState } }: PublisherHome,
-  fresh: Draft,
-  stable?: object
-): Promise<RepeatableDraft> {
-  const intent = intentOf(trustState, fresh, stable)
-  const origin = { intent, trustId: currentTrust(trustState).id }
-  const stored = flags.has('again') ? null : await findContinued(publisher, trustState, intent)
-  if (stored === null || !(stored.isAsked || flags.has('ask'))) return { ...fresh, origin }
-  out.note(`continuing ${draftName(stored.request.draft)}`)
-  return { ...stored.request.draft, origin }
 }

@@ -9,7 +9,7 @@ import type { Join } from '../../../core/trust/join-string.ts'
 import { joinOfInvite, readInvite } from '../../../core/trust/z32-file.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 import { createHome } from '../../../host/sandbox/privileges/home-access.ts'
-import { inviteDefaults } from '../../../net/replica/network.ts'
+import { inviteDefaults } from '../../../net/replica/invite-addresses.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import {
   addressesForInvite,

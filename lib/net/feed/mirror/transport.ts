@@ -4,7 +4,7 @@ import { errorCode, isOtaError, OtaError } from '../../../core/base/errors.ts'
 import type { Clock, Disk } from '../../../core/base/ports.ts'
 import type { Environment } from '../../../core/base/proxy-settings.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import { parseMirrorLocation } from '../../../core/records/mirror.ts'
+import { parseMirrorLocation } from '../../../core/records/mirror-location.ts'
 import { bodyOffset, isWebPage, sniffBytes } from './http-response.ts'
 
 /** A request fails if no data arrives for this long. */

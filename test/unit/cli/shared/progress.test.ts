@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { formatProgress } from '../../../../lib/core/base/format-text.ts'
+import { formatProgress } from '../../../../lib/core/base/format-progress.ts'
 import { Output } from '../../../../lib/cli/shared/output.ts'
 import { openTerminal } from '../../../support/cli/terminal-emulator.ts'
 

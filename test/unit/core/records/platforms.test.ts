@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { artifactIndex, artifactsFor } from '../../../../lib/core/records/authority/platforms.ts'
-import { selectArtifact } from '../../../../lib/core/rollout/eligibility/eligibility.ts'
+import { selectArtifact } from '../../../../lib/core/rollout/eligibility/select-artifact.ts'
 import { makeArtifact } from '../../../support/core/statements.ts'
 
 const portable = makeArtifact(1, 'any')

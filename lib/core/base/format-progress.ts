@@ -1,0 +1,10 @@
+import { formatDuration } from './quantities.ts'
+import { SECOND, formatSize } from './units.ts'
+
+/** Formats `12.0 MB of 95.0 MB, 7 s left`. The estimate assumes a constant rate, after a second. */
+export function formatProgress(bytes: number, totalBytes: number, elapsedMs: number): string {
+  const sizes = `${formatSize(bytes)} of ${formatSize(totalBytes)}`
+  if (bytes === 0 || bytes >= totalBytes || elapsedMs < SECOND) return sizes
+  const leftMs = (elapsedMs * (totalBytes - bytes)) / bytes
+  return `${sizes}, ${formatDuration(Math.ceil(leftMs / SECOND) * SECOND)} left`
+}
