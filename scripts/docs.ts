@@ -1,4 +1,4 @@
-/** Generates the reference pages from the definitions in the source. Run it with `npm run docs`. */
+/** Generates the reference pages and schemas from the definitions in the source. Run it with `npm run docs`. */
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, relative } from 'node:path'
 import { EXIT } from '../lib/core/base/error-codes.ts'
@@ -11,6 +11,7 @@ import { duration, size } from '../lib/host/config/value-schemas.ts'
 import { commandReference } from './command-reference.ts'
 import { jsonReference } from './json-reference/page.ts'
 import { block, code, described, table, type Row } from './markdown.ts'
+import { commentsIn, generateSchemas, presetMeanings, type ConfigKey } from './schemas.ts'
 import { blamePage } from './blame-page.ts'
 
 const count = (value: number): string => (value < 1 ? `${value}` : value.toLocaleString('en'))
@@ -20,23 +21,6 @@ const unique = (texts: Row): Row => [...new Set(texts)].filter((text) => text !=
 function inUnits(value: number, units: Readonly<Record<string, number>>): string {
   const [unit, factor] = Object.entries(units).find(([, one]) => value % one === 0) ?? ['', 1]
   return `${count(value / factor)} ${unit}`
-}
-
-/**
- * The comment above or after each constant of a file, and each property of a constant as
- * `name.key`. It relies on the layout that the formatter gives the file.
- */
-export function commentsIn(source: string): ReadonlyMap<string, string> {
-  const declaration =
-    /(?:^ *\/\*\*((?:[^*]|\*(?!\/))*)\*\/\n|((?:^ *\/\/ .*\n)+))?^(?:(?:export )?const (\w+)| {2}(\w+)[:,]).*?(?: \/\/ (.*))?$/gm
-  const comments = new Map<string, string>()
-  let parent = ''
-  for (const [, doc, above, name, key, after] of source.matchAll(declaration)) {
-    parent = name ?? parent
-    const text = (doc ?? above ?? after ?? '').replaceAll(/^ *(?:\*|\/\/) ?/gm, '').trim()
-    comments.set(name ?? `${parent}.${key}`, text.replaceAll(/(?<!\n)\n(?!\n)/g, ' '))
-  }
-  return comments
 }
 
 function exitCodes(path: string): Row {
@@ -62,16 +46,6 @@ function inputLimits(path: string): Row {
     })
     return table(['What', 'Limit'], rows)
   })
-}
-
-/** The parts of a valibot schema that the page shows. */
-interface ConfigKey {
-  readonly type: string
-  readonly default?: unknown
-  readonly wrapped?: ConfigKey
-  readonly literal?: string
-  readonly options?: readonly (ConfigKey | string | number)[]
-  readonly entries?: Readonly<Record<string, ConfigKey>>
 }
 
 function configValue(key: ConfigKey | string | number): string {
@@ -101,7 +75,7 @@ function configuration(path: string): Row {
   const entries: Readonly<Record<string, ConfigKey>> = configSchema.entries
   return [
     comment('schema'),
-    'Keys marked † have no environment variable.',
+    'Keys marked † have no environment variable. For an editor, `spec/config.schema.json` in the package is the JSON Schema.',
     '## General',
     section('schema', entries),
     ...Object.entries(entries).flatMap(([name, { wrapped }]) =>
@@ -117,6 +91,7 @@ interface JsonSchema {
   readonly title?: string
   readonly description?: string
   readonly type?: string
+  readonly deprecated?: boolean
   readonly default?: unknown
   readonly const?: unknown
   readonly enum?: readonly unknown[]
@@ -145,7 +120,7 @@ export interface SchemaField {
 }
 
 export function readSchema(path: string): JsonSchema {
-  return JSON.parse(readFileSync(path, 'utf8')) as JsonSchema
+  return JSON.parse(generateSchemas().get(path) ?? '') as JsonSchema
 }
 
 function resolve(root: JsonSchema, schema: JsonSchema): JsonSchema {
@@ -161,8 +136,8 @@ function alternatives(root: JsonSchema, schema: JsonSchema): readonly JsonSchema
 
 /** Lists the fields below `parents`, each followed by its own. */
 export function fieldsOf(root: JsonSchema, parents = [root], prefix = ''): readonly SchemaField[] {
-  // A field that refers to a definition explains it in its own description.
-  const inline = parents.filter(({ allOf }) => allOf === undefined)
+  // A field that refers to another schema explains it in its own description.
+  const inline = parents.filter(({ allOf, deprecated }) => allOf === undefined && !deprecated)
   const objects = inline.flatMap((parent) => alternatives(root, parent))
   const nested = objects.flatMap(({ items, additionalProperties: named }) => [
     ...(items?.properties === undefined ? [] : fieldsOf(root, [items], `${prefix}[]`)),
@@ -252,13 +227,9 @@ function presetRows(preset: Preset): readonly Row[] {
   ])
 }
 
-function rolloutPlan(path: string): Row {
-  const root = readSchema(path)
-  const choices = root.properties?.['plan']?.oneOf ?? []
-  const meanings = presets.map((preset) => [
-    code(preset),
-    described(preset, choices.find((choice) => choice.const === preset)?.description)
-  ])
+function rolloutPlan(): Row {
+  const root = readSchema('spec/plan.schema.json')
+  const meanings = presets.map((preset) => [code(preset), presetMeanings[preset]])
   const unsupported = Object.entries(root['x-unsupported'] ?? {})
   return [
     ...schemaIntroduction(root),
@@ -275,8 +246,8 @@ function rolloutPlan(path: string): Row {
   ]
 }
 
-function otaJson(path: string): Row {
-  const root = readSchema(path)
+function otaJson(): Row {
+  const root = readSchema('ota.schema.json')
   return [...schemaIntroduction(root), ...schemaSections(root)]
 }
 
@@ -296,9 +267,14 @@ const pages = [
   ['docs/reference/exit-codes.md', 'Error codes', 'lib/core/base/error-codes.ts', exitCodes],
   ['docs/reference/input-limits.md', 'Input limits', 'lib/core/base/limits.ts', inputLimits],
   ['docs/reference/json.md', 'JSON output', 'lib/cli', jsonReference],
-  ['docs/reference/rollout-plan.md', 'Rollout plan', 'spec/plan.schema.json', rolloutPlan],
+  [
+    'docs/reference/rollout-plan.md',
+    'Rollout plan',
+    'lib/core/rollout/plan/plan-fields.ts',
+    rolloutPlan
+  ],
   ['spec/blame.md', 'The table of blame', 'lib/core/blame', blame],
-  ['docs/ota-json.md', 'ota.json', 'ota.schema.json', otaJson]
+  ['docs/ota-json.md', 'ota.json', 'lib/core/records/ota-json', otaJson]
 ] as const
 
 /** The text of each wanted page by its path. Throws if anything lacks a description. */
@@ -323,5 +299,5 @@ export function generatePages(isWanted = (_path: string) => true): ReadonlyMap<s
 }
 
 if (process.argv[1] === import.meta.filename) {
-  for (const [path, text] of generatePages()) writeFileSync(path, text)
+  for (const [path, text] of [...generateSchemas(), ...generatePages()]) writeFileSync(path, text)
 }

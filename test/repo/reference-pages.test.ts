@@ -6,18 +6,10 @@ import test, { type TestContext } from 'brittle'
 import { fromText } from '../../lib/core/base/bytes.ts'
 import { EDGES } from '../../lib/core/cutover/edges/edge-numbers.ts'
 import { policyTags } from '../../lib/core/records/authority/statement-body.ts'
-import { decodeOtaJson } from '../../lib/core/records/ota-json/decode.ts'
-import { comparableSettings } from '../../lib/core/records/ota-json/params.ts'
-import { Field } from '../../lib/core/records/ota-json/field.ts'
-import { Section } from '../../lib/core/rollout/plan/field-readers.ts'
+import { decodeOtaJson, comparableSettings } from '../../lib/core/records/ota-json/decode.ts'
 import { readPolicyFile } from '../../lib/core/rollout/plan/read-policy-file.ts'
-import {
-  commentsIn,
-  fieldsOf,
-  generatePages,
-  readSchema,
-  type SchemaField
-} from '../../scripts/docs.ts'
+import { fieldsOf, generatePages, readSchema, type SchemaField } from '../../scripts/docs.ts'
+import { commentsIn, generateSchemas } from '../../scripts/schemas.ts'
 import { launcherCommands } from '../../lib/host/launcher/requests.ts'
 import { codeSpans, readSection, tableRows } from '../support/docs/tables.ts'
 
@@ -42,16 +34,11 @@ function compare(t: TestContext, documented: Iterable<string>, defined: Iterable
   )
 }
 
-/** Drops the paths that only hold other paths. */
-function leaves(paths: Iterable<string>): readonly string[] {
-  const all = [...paths]
-  return all.filter((path) => !all.some((other) => other.startsWith(`${path}.`)))
-}
-
 test('the generated pages are current, and describe everything', (t) => {
   // The page that needs the compiler has a test file of its own.
   const pages = generatePages((path) => path !== 'docs/reference/json.md')
-  for (const [path, text] of pages) t.ok(read(path) === text, `${path}: npm run docs`)
+  for (const [path, text] of [...pages, ...generateSchemas()])
+    t.ok(read(path) === text, `${path}: npm run docs`)
 })
 
 test('a comment describes only the declaration that it precedes or follows', (t) => {
@@ -66,50 +53,15 @@ test('a comment describes only the declaration that it precedes or follows', (t)
   })
 })
 
-/** The paths that the plan reader asks for, given a plan with an entry in every list. */
-function planPaths(): readonly string[] {
-  const waypoints = [{ release: 'r' }]
-  const plan = {
-    stages: [{ share: 5 }, { share: 100 }],
-    windows: [{ start: '02:00', length: '1h' }],
-    extraStop: [{ count: 1 }],
-    gate: { metrics: [{ name: 'queue' }] },
-    barriers: waypoints,
-    deadends: waypoints
-  }
-  const paths = new Set<string>()
-  const take = Object.getOwnPropertyDescriptor(Section.prototype, 'take')!.value as Section['take']
-  Section.prototype.take = function (this: Section, key: string): unknown {
-    paths.add(this.at(key).replaceAll(/\[\d+\]/g, ''))
-    return take.call(this, key)
-  }
-  try {
-    const release = { id: new Uint8Array(32), order: { epoch: 0, seq: 1 } }
-    readPolicyFile(plan, { nodes: 5_000 }, () => release)
-  } finally {
-    Section.prototype.take = take
-  }
-  paths.delete('analysis.metricMargins.queue')
-  return [...paths]
-}
-
 const planSchema = readSchema('spec/plan.schema.json')
 const otaSchema = readSchema('ota.schema.json')
 const decodePlan = (file: unknown) => readPolicyFile(file, { nodes: 5_000 })
 const decodeOta = (file: unknown) => decodeOtaJson(fromText(JSON.stringify(file)))
 const withoutLists = (path: string): string => path.replaceAll('[]', '')
 
-test('plan fields in the schema and in the reader', (t) => {
-  // The reader takes `endorse` whole.
-  const supported = fieldsOf(planSchema)
-    .map(({ path }) => withoutLists(path))
-    .filter((path) => !path.startsWith('endorse.'))
-  const unsupported = Object.values(planSchema['x-unsupported']!).flat().map(withoutLists)
-  const defined = planPaths().filter(
-    (path) => !unsupported.some((parent) => path.startsWith(`${parent}.`))
-  )
-  compare(t, leaves([...supported, ...unsupported]), leaves(defined))
+test('the example of a plan is valid', (t) => {
   t.ok(new Ajv({ strict: false }).validate(planSchema, planSchema.examples![0]))
+  t.ok(decodePlan(planSchema.examples![0]))
 })
 
 /** A copy of `value` with `path` set, in each entry of a list or table that the path passes. */
@@ -176,46 +128,13 @@ test("the defaults in ota.schema.json are the validator's", (t) => {
   )
 })
 
-type ReadObject = (...keys: string[]) => (key: string) => Field
-
-/** The validator reads these in parts. */
-const severalForms = new Set(['responsibility', 'metrics'])
-const schemaPaths = fieldsOf(otaSchema)
-  .map(({ path }) => withoutLists(path).split('.'))
-  .filter(
-    ([name = '', key, deeper]) =>
-      key === undefined || (deeper === undefined && key !== 'NAME' && !severalForms.has(name))
-  )
-  .map((names) => names.join('.'))
-
-test('ota.json fields in ota.schema.json and in the validator', (t) => {
-  const run = { run: ['a'] }
-  const files = [
-    { validate: run, activate: run },
-    { image: {}, state: { class: 'none' } },
-    {
-      start: ['a'],
-      listen: [{ name: 'http', default: '127.0.0.1:80' }],
-      state: { class: 'snapshot', schema: 2, from: [1] },
-      persist: {},
-      release: run,
-      verify: run,
-      migrate: run,
-      check: run
-    }
-  ]
-  const paths = new Set<string>()
-  const object = Object.getOwnPropertyDescriptor(Field.prototype, 'object')!.value as ReadObject
-  Field.prototype.object = function (this: Field, ...keys: readonly string[]) {
-    const parent = this.path.replace(/\[\d+\]$/, '')
-    if (parent === '') for (const key of keys) paths.add(key)
-    else if (!parent.includes('.') && !severalForms.has(parent))
-      for (const key of keys) paths.add(`${parent}.${key}`)
-    return object.apply(this, [...keys])
-  }
-  t.teardown(() => void (Field.prototype.object = object))
-  for (const file of files) decodeOta({ ota: 1, name: 'a', ...file })
-  compare(t, [...schemaPaths, '$schema'], [...paths, '$schema'])
+test("the schema of a node's configuration accepts valid settings, and refuses mistakes", (t) => {
+  const isValid = new Ajv({ strict: false }).compile(readSchema('spec/config.schema.json'))
+  const policy = { tier: 1, windows: [{ start: '02:00', length: '1h', tz: 'UTC' }] }
+  const app = { env: { A: 'b' }, health: [{ http: 'web:/' }], linger: '2s' }
+  t.ok(isValid({ name: 'web', policy, app, limits: { memory: '1GiB' }, swarm: { dataPort: 1 } }))
+  for (const file of [{ nmae: 'a' }, { policy: { tier: 3 } }, { swarm: { port: 65_536 } }])
+    t.absent(isValid(file))
 })
 
 test('policy tags', (t) => {

@@ -1,6 +1,6 @@
 /** Finds the files of a tree that its `assets` section names. */
 import { imageRootFolder } from '../records/image/metadata.ts'
-import type { AssetFolder } from '../records/ota-json/types.ts'
+import type { AssetFolder } from '../records/ota-json/top-level.ts'
 import type { Manifest, FileEntry } from './manifest.ts'
 
 export type AssetFile = FileEntry & { readonly url: string }

@@ -1,5 +1,4 @@
 /** Reads selected series from the Prometheus and OpenMetrics text formats. */
-import type { MetricSource, ScrapedMetric, Selector } from './ota-json/types.ts'
 
 /** Values by label set. */
 type Samples = ReadonlyMap<string, number>
@@ -34,7 +33,7 @@ export function parseSeries(text: string): { series: Selector; rest: string } | 
 /** Skips malformed lines and values that are not finite. `printed` has the numbers of commands. */
 export function scrape(
   lines: readonly string[],
-  metric: ScrapedMetric,
+  metric: MetricQuery,
   atMs: number,
   printed: ReadonlyMap<MetricSource, number> = new Map()
 ): Scraped {
@@ -103,7 +102,7 @@ export function isPresent({ values, per }: Scraped): boolean {
 }
 
 /** The reading of a metric; null if it is absent, was reset, or its denominator did not change. */
-export function readingOf(metric: ScrapedMetric, now: Scraped, before?: Scraped): number | null {
+export function readingOf(metric: MetricQuery, now: Scraped, before?: Scraped): number | null {
   if (!isPresent(now)) return null
   if ('gauge' in metric)
     return [...now.values.values()].reduce((sum, value) => sum + value * metric.scale, 0)
@@ -145,3 +144,24 @@ function matches(series: Selector, selector: Selector): boolean {
     return isEqual !== isNegated
   })
 }
+
+/** Selects the Prometheus series of one name that match all the labels. */
+export interface Selector {
+  readonly name: string
+  readonly labels: readonly {
+    readonly name: string
+    /** A final `*` matches any text. */
+    readonly value: string
+    readonly isNegated: boolean
+  }[]
+}
+
+/** Series of the metrics page, or a command that prints one number. */
+export type MetricSource = Selector | { readonly run: readonly string[] }
+
+/** A gauge, or the increase of a counter per second or per increase of another counter. */
+export type MetricSources =
+  | { readonly gauge: MetricSource }
+  | { readonly counter: MetricSource; readonly per: MetricSource | null }
+
+type MetricQuery = MetricSources & { readonly name: string; readonly scale: number }

@@ -4,8 +4,12 @@ import type { Disk } from '../../core/base/ports.ts'
 import { resolveParams, paramsOf } from '../../host/deploy/spec/params.ts'
 import { readOtaJson } from '../../host/deploy/spec/runspec.ts'
 import type { Home } from '../../host/deploy/home/home.ts'
-import { changedParams, showParam } from '../../core/records/ota-json/params.ts'
-import type { ParamValue, ParamValues } from '../../core/records/ota-json/types.ts'
+import {
+  changedParams,
+  showParam,
+  type ParamValue,
+  type ParamValues
+} from '../../core/records/ota-json/params.ts'
 
 /** Parameters of the app by name. */
 export type ActiveParams = Readonly<Record<string, ParamValue>>

@@ -2,8 +2,7 @@
 import { toText } from '../../core/base/bytes.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
-import { decodeParams, encodeParams } from '../../core/records/ota-json/params.ts'
-import type { ParamValue } from '../../core/records/ota-json/types.ts'
+import { decodeParams, encodeParams, type ParamValue } from '../../core/records/ota-json/params.ts'
 
 /** Parameter JSON by release id, newest last. */
 export type ParamsByRelease = Readonly<Record<string, string>>

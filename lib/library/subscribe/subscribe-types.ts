@@ -1,6 +1,6 @@
 /** Public types of `subscribe()`. */
 import type { BootstrapNodes, RuntimeAbortSignal } from '../../core/base/option-types.ts'
-import type { ParamValue } from '../../core/records/ota-json/types.ts'
+import type { ParamValue } from '../../core/records/ota-json/params.ts'
 import type { EraPhase } from '../../core/rollout/eras/state-machine.ts'
 
 /** A release. Ids are z32 strings. */

@@ -4,7 +4,7 @@ import { decodeUserText, formatParseError, type ParseError } from '../../core/ba
 import type { PublisherContext } from '../context.ts'
 import { requireRelease } from './release.ts'
 import { parseJsonText, type Json } from '../../core/records/ota-json/strict-json.ts'
-import type { FindRelease } from '../../core/rollout/plan/read-targeting.ts'
+import type { FindRelease } from '../../core/rollout/plan/field-readers.ts'
 import { readPolicyFile, type PolicyFile } from '../../core/rollout/plan/read-policy-file.ts'
 import { compilePlan, type PlanCensus, presets } from '../../core/rollout/plan/presets.ts'
 import { readToml } from '../../host/config/toml.ts'

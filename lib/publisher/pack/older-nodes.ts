@@ -5,28 +5,11 @@ import type { Policy } from '../../core/records/authority/policy.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 
-export interface RequiredVersion {
-  /** The first version that knows the field. */
-  readonly version: string
-  /** The field's path, or what it stands for. */
-  readonly feature: string
-}
-
-/** The fields that the oldest supported version refuses, newest first. */
-const newerFields: readonly (RequiredVersion & { readonly isUsed: (ota: OtaJson) => boolean })[] =
-  []
-
 /** A packed tree has the key under a name that older nodes ignore, but a source has it as its author wrote it. */
 export const olderBuildersWarning = `${needsUpswell('building a source with handover.sharedFolders', '0.35.0')}; older nodes that build it keep their release`
 
 /** The first version that knows every other field. */
 const commonFieldsVersion = '0.32.0'
-
-/** The newest field that the file uses; null if every supported version knows all its fields. */
-export function newestField(ota: OtaJson): RequiredVersion | null {
-  const field = newerFields.find(({ isUsed }) => isUsed(ota))
-  return field === undefined ? null : { version: field.version, feature: field.feature }
-}
 
 /**
  * The version that nodes need for the file, if any. A release that upgrades Upswell itself must reach
@@ -36,7 +19,7 @@ export function leastVersion(ota: OtaJson): string | undefined {
   const hasCommand = !isDataRelease(ota) || ota.activate !== undefined
   const isDaemon = ota.start.some((word) => word.split('/').at(-1) === 'ota-node.js')
   const isImplied = hasCommand && !isDaemon && ota.requires.daemon === ''
-  return newestField(ota)?.version ?? (isImplied ? commonFieldsVersion : undefined)
+  return ota.newestField?.version ?? (isImplied ? commonFieldsVersion : undefined)
 }
 
 /** Makes nodes older than any of `versions` hold the release. */

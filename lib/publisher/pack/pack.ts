@@ -21,7 +21,8 @@ import { fromZ32, toZ32, toShortZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import type { CheckedImage } from './check-image-tree.ts'
 import { isImageTree } from './image-tree-paths.ts'
-import { leastVersion, newestField, type RequiredVersion } from './older-nodes.ts'
+import type { RequiredVersion } from '../../core/records/ota-json/shape.ts'
+import { leastVersion } from './older-nodes.ts'
 import type { PackOperation } from './pack-work.ts'
 import { executableHint, mismatchNote } from './portability.ts'
 import { decodePublishedOtaJson } from './published-ota-json.ts'
@@ -93,7 +94,7 @@ export async function packFolder(
   const artifact = artifactOf(pack, platform)
   const daemon = leastVersion(otaJson)
   const file = { artifact, folder, ...(daemon && { daemon }) }
-  return { file, otaJson, pack, required: newestField(otaJson), image }
+  return { file, otaJson, pack, required: otaJson.newestField ?? null, image }
 }
 
 /** Null unless the tree is that of an image. Throws `BAD_TREE`. */

@@ -3,14 +3,16 @@ import type { Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import type { Manifest } from '../../core/artifact/manifest.ts'
 import type { Artifact, Release } from '../../core/records/authority/release.ts'
+import { sameProgram } from '../../core/records/ota-json/decode.ts'
 import {
   changedParams,
   decodeParams,
   restartFor,
-  sameProgram,
-  showParam
+  showParam,
+  type ParamValues,
+  type Restart
 } from '../../core/records/ota-json/params.ts'
-import type { OtaJson, ParamValues, Restart } from '../../core/records/ota-json/types.ts'
+import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import { changedPaths, type Difference } from '../../core/artifact/diff.ts'

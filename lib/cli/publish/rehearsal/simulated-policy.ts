@@ -4,7 +4,7 @@ import {
   withApprovalExtensions
 } from '../../../core/records/authority/approval-extensions.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
-import type { FindRelease } from '../../../core/rollout/plan/read-targeting.ts'
+import type { FindRelease } from '../../../core/rollout/plan/field-readers.ts'
 import { compilePlan } from '../../../core/rollout/plan/presets.ts'
 
 export interface SimulatedPolicy {

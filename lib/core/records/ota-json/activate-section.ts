@@ -1,20 +1,16 @@
-/** Reads the command of a data release that makes an existing service load the files. */
+/** Declares the command of a data release that makes an existing service load the files. */
 import { shellQuote } from '../../base/format-text.ts'
-import { readStart } from './commands.ts'
-import type { Field } from './field.ts'
-import type { Activate, Argv } from './types.ts'
+import { boolean, portlessCommand, seconds, section } from './shape.ts'
 
-export function readActivate(field: Field): Activate {
-  const get = field.object('run', 'timeout', 'privileged')
-  return {
-    run: readStart(get('run'), { ports: [], isImage: false }),
-    timeoutMs: get('timeout').or(120_000, (value) => value.seconds(1, 3_600)),
-    privileged: get('privileged').or(true, (value) => value.bool())
-  }
-}
+export const activate = section('activate', {
+  run: portlessCommand, // What to run.
+  timeout: seconds(1, 3_600).default(120), // Time limit.
+  // Whether the command needs the node's privileges. If false, the command runs as the app's user.
+  privileged: boolean.default(true)
+})
 
 /** The text by which an operator allows a command. Different commands never share one. */
-export function activateText(run: Argv): string {
+export function activateText(run: readonly string[]): string {
   return run.map((word) => (/^[^\s"]+$/.test(word) ? word : JSON.stringify(word))).join(' ')
 }
 

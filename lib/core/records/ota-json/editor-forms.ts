@@ -82,7 +82,7 @@ function publishedKeyOf(path: readonly (string | number)[]): string | null {
 }
 
 /** In `handover`, repeats a class that the author has not chosen. Older nodes ignore the key. */
-export const defaultClassKey = 'x-upswell-default'
+const defaultClassKey = 'x-upswell-default'
 
 /** The fields of `handover` for a class that the author has not chosen. */
 export function defaultClass(hasFiles: boolean): Readonly<Record<string, string>> {

@@ -35,6 +35,25 @@ export class Field {
     return published
   }
 
+  get isGiven(): boolean {
+    return this.#value !== undefined
+  }
+
+  /** The field under a key. It is missing if this one is not an object. */
+  at(key: string): Field {
+    const value = this.#value instanceof Map ? this.#value.get(key) : undefined
+    return new Field(value, this.path === '' ? key : `${this.path}.${key}`, this.file)
+  }
+
+  has(key: string): boolean {
+    return this.at(key).isGiven
+  }
+
+  /** Throws `BAD_TREE` at `key` if this object has that key. */
+  refuse(key: string, reason: string, hint?: string): void {
+    if (this.has(key)) this.at(key).fail(reason, hint)
+  }
+
   get isText(): boolean {
     return typeof this.#value === 'string'
   }
@@ -59,8 +78,7 @@ export class Field {
         key
       )
     }
-    return (key) =>
-      new Field(map.get(key), this.path === '' ? key : `${this.path}.${key}`, this.file)
+    return (key) => this.at(key)
   }
 
   /** Reads an object with up to `max` user-defined keys, by default without those starting with `x-`. */
@@ -144,11 +162,6 @@ export class Field {
         : showHidden(JSON.stringify(value)).slice(0, 64)
     return this.fail(`expected ${expected}, got ${actual}`)
   }
-}
-
-/** Treats a missing field as an empty object, so that all its defaults apply. */
-export function orEmpty(field: Field): Field {
-  return field.or(new Field(new Map(), field.path, field.file), (present) => present)
 }
 
 function isList(value: Json | undefined): value is readonly Json[] {

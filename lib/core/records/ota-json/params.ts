@@ -3,20 +3,35 @@ import { unreachable } from '../../base/assert.ts'
 import { fromText, type Bytes } from '../../base/bytes.ts'
 import { Field, namePattern } from './field.ts'
 import { parseJson, type Json } from './strict-json.ts'
-import type {
-  OtaJson,
-  Param,
-  Params,
-  ParamType,
-  ParamValue,
-  ParamValues,
-  Restart
-} from './types.ts'
+
+/** A parameter's type. Bounds are inclusive, and text length is in bytes. */
+export type ParamType =
+  | { readonly tag: 'boolean' }
+  | { readonly tag: 'integer' | 'number'; readonly min: number; readonly max: number }
+  | { readonly tag: 'text'; readonly max: number }
+  | { readonly tag: 'choice'; readonly of: readonly string[] }
+  | { readonly tag: 'list'; readonly of: ParamType; readonly most: number }
+
+export type ParamValue = boolean | number | string | readonly ParamValue[]
+export type ParamValues = ReadonlyMap<string, ParamValue>
+
+/** What a change restarts: nothing, the whole app, or parts that the app restarts itself. */
+export type Restart = 'nothing' | 'all' | readonly string[]
+
+export interface Param {
+  readonly type: ParamType
+  /** The default value. If null, each release must set one. */
+  readonly initial: ParamValue | null
+  readonly restart: Restart
+}
+
+/** The parameters an app takes, by name. */
+export type Params = ReadonlyMap<string, Param>
 
 const paramsMax = 64
-const entriesMax = 256
-const textBytesMax = 1_024
-const paramNamePattern = /^[A-Za-z][A-Za-z0-9_.-]{0,63}$/
+export const entriesMax = 256
+export const textBytesMax = 1_024
+export const paramNamePattern = /^[A-Za-z][A-Za-z0-9_.-]{0,63}$/
 const keys = ['type', 'min', 'max', 'of', 'most', 'default', 'restart'] as const
 type Key = (typeof keys)[number]
 
@@ -87,22 +102,6 @@ export function restartFor(params: Params, changed: readonly string[]): Restart 
     if (restart !== 'nothing') for (const part of restart) parts.add(part)
   }
   return parts.size === 0 ? 'nothing' : [...parts]
-}
-
-/** For a comparison, in which a default that is written out is no change. */
-export function comparableSettings(ota: OtaJson): OtaJson {
-  const { isWarmExplicit: _, isDefault: __, ...handover } = ota.handover
-  return { ...ota, handover }
-}
-
-/** Whether two `ota.json` files are equal apart from `version`. */
-export function sameProgram(first: OtaJson, second: OtaJson): boolean {
-  const [a, b] = [first, second].map((ota) =>
-    JSON.stringify({ ...comparableSettings(ota), version: '' }, (_, value: unknown) =>
-      value instanceof Map ? [...value] : value
-    )
-  )
-  return a === b
 }
 
 function readValues(field: Field, params: Params): ParamValues {

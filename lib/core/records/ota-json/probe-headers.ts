@@ -4,12 +4,13 @@ import type { Field } from './field.ts'
 /** HTTP header values by name. */
 export type RequestHeaders = Readonly<Record<string, string>>
 
-const headersMax = 16
-const headerBytesMax = 1_024
+export const headersMax = 16
+export const headerBytesMax = 1_024
+export const headerNamePattern = /^[\w!#$%&'*+.^`|~-]{1,64}$/
 
 /** Null if a probe may send this header, and otherwise the reason. */
 export function headerProblem(name: string, value: string): string | null {
-  if (!/^[\w!#$%&'*+.^`|~-]{1,64}$/.test(name)) return 'is not a valid header name'
+  if (!headerNamePattern.test(name)) return 'is not a valid header name'
   if (/^(?:connection|content-length|transfer-encoding)$/i.test(name))
     return 'is set by the node and cannot be changed'
   return /^[ -~]*$/.test(value) ? null : 'must be printable ASCII'

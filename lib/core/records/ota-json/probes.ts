@@ -1,10 +1,28 @@
 /**
- * The kinds of health probe. A new kind needs a member of `Probe` and an entry in `probeKinds`. The
- * compiler then asks for the code that runs it, and for its form in a run spec and in ota-node.toml.
+ * The kinds of health probe. A new kind needs a member of `Probe`, a key in both sections and a line in
+ * `toProbe`. The compiler then asks for the code that runs it, and for its form in a run spec and in ota-node.toml.
  */
-import { readStart, type CommandScope } from './commands.ts'
 import type { Field } from './field.ts'
-import { mergeHeaders, readHeaders, type RequestHeaders } from './probe-headers.ts'
+import {
+  headerNamePattern,
+  headersMax,
+  headerBytesMax,
+  mergeHeaders,
+  readHeaders,
+  type RequestHeaders
+} from './probe-headers.ts'
+import {
+  command,
+  exactlyOne,
+  integer,
+  portlessCommand,
+  seconds,
+  section,
+  Shape,
+  text,
+  type Scope,
+  type ValueOf
+} from './shape.ts'
 
 /** Version of the PROXY protocol: text or binary. */
 export type ProxyProtocol = 'v1' | 'v2'
@@ -40,56 +58,79 @@ export type Probe =
 
 export type ProbeOf<Tag extends Probe['tag']> = Extract<Probe, { tag: Tag }>
 
-/** The listen entries and port variables that a probe may refer to. */
-export interface ProbeScope extends CommandScope {
-  readonly listen: readonly { readonly name: string }[]
-  /** A worker or scheduled job has no listen entries, so its probe names a port by number. */
-  readonly namesPort?: boolean
-}
-
-interface ProbeKind<P extends Probe> {
-  /** `value` is under the kind's name in `health.probe`, and `get` gives the keys beside it. */
-  readonly read: (value: Field, scope: ProbeScope, get: (key: string) => Field) => P
-}
-
-const probeKinds: { readonly [P in Probe as P['tag']]: ProbeKind<P> } = {
-  http: {
-    read(value, scope, get) {
-      const [, name = '', path = ''] = /^([^:]*):(.*)$/.exec(value.text(512)) ?? []
-      if (!path.startsWith('/')) value.fail(`expected ${scope.namesPort ? 'PORT' : 'LISTEN'}:/path`)
-      const expect = get('expect').or(200, (field) => field.integer(100, 599))
-      const headers = get('headers').or({}, (field) => ({ headers: readHeaders(field) }))
-      return { tag: 'http', listen: listenName(name, value, scope), path, expect, ...headers }
-    }
-  },
-  tcp: {
-    read: (value, scope) => ({ tag: 'tcp', listen: listenName(value.text(32), value, scope) })
-  },
-  command: {
-    read: (value, scope) => ({ tag: 'command', run: readStart(value, scope) })
-  },
-  alive: {
-    read: (value) => ({ tag: 'alive', aliveMs: value.seconds(0.1, 3_600) })
-  }
-}
-
-const tags = Object.keys(probeKinds) as readonly Probe['tag'][]
-const portMax = 65_535
+const tags = ['http', 'tcp', 'command', 'alive'] as const
 const httpKeys = ['expect', 'headers']
+const portMax = 65_535
 
-/** Throws `BAD_TREE`. */
-export function readProbe(field: Field, scope: ProbeScope): Probe {
-  const get = field.object<string>(...tags, ...httpKeys)
-  const [tag, other] = tags.filter((key) => get(key).or(false, () => true))
-  if (tag === undefined || other !== undefined)
-    return field.fail(`expected exactly one of ${tags.join(', ')}`)
-  for (const key of tag === 'http' ? [] : httpKeys)
-    get(key).or(null, (value) => value.fail('is only valid for an http probe'))
-  return probeKinds[tag].read(get(tag), scope, get)
+export const requestHeaders: Shape<RequestHeaders> = new Shape(
+  {
+    type: 'object',
+    maxProperties: headersMax,
+    propertyNames: { pattern: headerNamePattern.source },
+    additionalProperties: text(headerBytesMax, /^[ -~]*$/).schema
+  },
+  readHeaders
+)
+const aliveTime = seconds(0.1, 3_600).optional()
+const httpStatus = integer(100, 599).default(200)
+
+const appProbeKeys = section('appProbeKeys', {
+  // `LISTEN:/path`, where `LISTEN` names a `listen` entry.
+  http: text(512).with({ pattern: '^[^:]+:/' }).optional(),
+  // The name of a `listen` entry that must accept connections.
+  tcp: text(32).with({ pattern: '^[a-z0-9][a-z0-9.-]*$' }).optional(),
+  command: command.optional(), // A command that must exit with 0.
+  alive: aliveTime, // Time for which the app must stay up.
+  expect: httpStatus, // The HTTP status.
+  // HTTP probes send `Host: localhost`. For an app that checks the host or redirects to HTTPS, add
+  // `{ "Host": "shop.example", "X-Forwarded-Proto": "https" }`. The operator's probes and metric
+  // scrapes on that port inherit them.
+  headers: requestHeaders.optional()
+})
+
+const processProbeKeys = section('processProbeKeys', {
+  // `PORT:/path`, where `PORT` is the number of a port on 127.0.0.1.
+  http: text(512).with({ pattern: '^[1-9][0-9]{0,4}:/' }).optional(),
+  // The number of a port on 127.0.0.1 that must accept connections, as a string.
+  tcp: text(32).with({ pattern: '^[1-9][0-9]{0,4}$' }).optional(),
+  // A command that must exit with 0. It has the variables of the instance.
+  command: portlessCommand.optional(),
+  alive: aliveTime, // Time for which the process must stay up.
+  expect: httpStatus, // The HTTP status.
+  headers: requestHeaders.optional() // Headers of the HTTP request.
+})
+
+const oneKind = { ...exactlyOne(tags), dependencies: { expect: ['http'], headers: ['http'] } }
+
+export const appProbe = appProbeKeys
+  .with(oneKind)
+  .map((keys, field, { listen }) => toProbe(keys, field, listen))
+
+/** A worker or scheduled job has no listen entries, so its probe names a port by number. */
+export const processProbe = processProbeKeys
+  .with(oneKind)
+  .map((keys, field) => toProbe(keys, field, null))
+
+function toProbe(
+  { http, tcp, command: run, aliveMs = 0, ...options }: ValueOf<typeof appProbeKeys>,
+  field: Field,
+  entries: Scope['listen'] | null
+): Probe {
+  if (tags.filter((tag) => field.has(tag)).length !== 1)
+    field.fail(`expected exactly one of ${tags.join(', ')}`)
+  if (http !== undefined) {
+    const [, name = '', path = ''] = /^([^:]*):(.*)$/.exec(http) ?? []
+    if (!path.startsWith('/'))
+      field.at('http').fail(`expected ${entries ? 'LISTEN' : 'PORT'}:/path`)
+    return { tag: 'http', listen: listenName(name, field.at('http'), entries), path, ...options }
+  }
+  for (const key of httpKeys) field.refuse(key, 'is only valid for an http probe')
+  if (tcp !== undefined) return { tag: 'tcp', listen: listenName(tcp, field.at('tcp'), entries) }
+  return run === undefined ? { tag: 'alive', aliveMs } : { tag: 'command', run }
 }
 
 /** By default the first port must accept connections. Without ports, the app must stay alive. */
-export function defaultProbe(listen: ProbeScope['listen']): Probe {
+export function defaultProbe(listen: Scope['listen']): Probe {
   const first = listen[0]
   return first === undefined
     ? { tag: 'alive', aliveMs: 20_000 }
@@ -105,8 +146,8 @@ export function withInheritedHeaders<
   return { ...request, headers: mergeHeaders(probe.headers, request.headers) }
 }
 
-function listenName(name: string, field: Field, { listen, namesPort }: ProbeScope): string {
-  if (namesPort === true) {
+function listenName(name: string, field: Field, listen: Scope['listen'] | null): string {
+  if (listen === null) {
     const hint = 'name the port on which the process listens, as in "9394:/health" or "9394"'
     const isPort = /^[1-9]\d*$/.test(name) && Number(name) <= portMax
     return isPort ? name : field.fail(`"${name}" is not a port number`, hint)

@@ -1,165 +1,145 @@
-/** Reads the sections of `ota.json` about the app's data. Errors are `BAD_TREE`. */
-import { readHook, readStart } from './commands.ts'
-import { Field } from './field.ts'
-import type { Hook, Kind, OtaJson, Persist, StateRules } from './types.ts'
+/** Declares the sections of `ota.json` about the app's data. */
+import type { Field } from './field.ts'
+import {
+  boolean,
+  hookCommand,
+  integer,
+  oneOf,
+  portlessCommand,
+  seconds,
+  section,
+  set,
+  Shape,
+  table,
+  text
+} from './shape.ts'
 
-const DAY_S = 86_400
+const schemaNumber = integer(0, 0xffffffff)
+const hookTime = seconds(1, 86_400)
 
-export function readState(field: Field, isImage = false): StateRules {
-  const get = field.object(
-    'class',
-    'schema',
-    'from',
-    'oneWay',
-    'downTo',
-    'lossOk',
-    'shared',
-    'snapshot',
-    'retired',
-    'kinds'
-  )
-  const rules: StateRules = {
-    class: get('class').oneOf('none', 'snapshot', 'append-only', 'external'),
-    schema: get('schema').or(0, readSchema),
-    from: get('from').or([], (value) => value.set(16, readSchema)),
-    downTo: get('downTo').or([], (value) => value.set(16, readSchema)),
-    lossOk: get('lossOk').or(false, (value) => value.bool()),
-    shared: get('shared').or(false, (value) => value.bool()),
-    snapshot: get('snapshot').or('crash', (value) =>
-      value.isText ? value.oneOf('crash', 'freeze') : readHook(value, isImage)
-    ),
-    retired: get('retired').or([], (value) => value.set(64, (kind) => kind.text(64))),
-    kinds: get('kinds').or(new Map(), readKinds)
-  }
-  const oneWay = get('oneWay').or(null, (value) => value.bool())
-  if (oneWay === true) checkOneWay(rules, get('oneWay'), get('schema'))
-  return oneWay === null ? rules : { ...rules, oneWay }
-}
+const dataKind = section('dataKind', {
+  // `ephemeral` data may be lost, and `inPlace` data must not be copied.
+  is: oneOf('durable', 'ephemeral', 'inPlace'),
+  // How the count of a durable kind may change in a migration.
+  count: oneOf('same', 'atLeast', 'any').default('same')
+})
 
-function checkOneWay(rules: StateRules, oneWay: Field, schema: Field): void {
-  if (rules.class === 'none' || rules.class === 'snapshot') {
+const snapshotWord = oneOf('crash', 'freeze')
+const snapshot = new Shape({ anyOf: [snapshotWord.schema, hookCommand.schema] }, (field, scope) =>
+  (field.isText ? snapshotWord : hookCommand).read(field, scope)
+)
+
+export const state = section('state', {
+  // What happens when `schema` changes. `none`: there is no state. `external`: the app manages its
+  // own data. `append-only`: the new version must write what the old one can read. With these three
+  // classes, a rollback changes only the code. `snapshot`: `migrate` writes the converted data to a
+  // new folder. A rollback then runs `migrate.down` if `downTo` lists the old schema, or else
+  // returns to the old data if `lossOk` is set. With neither, a rollback is impossible.
+  class: oneOf('none', 'snapshot', 'append-only', 'external'),
+  // Number of the data format. Versions with the same number share a state folder. Changing the
+  // number makes the handover exclusive.
+  schema: schemaNumber.default(0),
+  // Schemas that this release can migrate from. A node whose data has another schema does not
+  // install the release.
+  from: set(16, schemaNumber).or([]),
+  // The program converts its own data when `schema` changes, and earlier versions cannot read the
+  // result. A node that has started it returns to another schema only if the program crashes or
+  // does not start. Needs `schema`, and the class `external` or `append-only`.
+  oneWay: boolean.optional().with({ default: false }),
+  downTo: set(16, schemaNumber).or([]), // Schemas that this release can migrate back to.
+  // A rollback may return to the data from before the migration, and lose what was written since.
+  lossOk: boolean.default(false),
+  shared: boolean.default(false), // Two versions may use the state at once.
+  // How a shadow's copy is made: as after a power failure (`crash`), while the app is paused
+  // (`freeze`), or by a command that copies `OTA_STATE_DIR` to `OTA_STATE_COPY`.
+  snapshot: snapshot.default('crash'),
+  // Kinds of data that earlier releases had, and that this release drops on purpose.
+  retired: set(64, text(64)).or([]),
+  // Up to 64 kinds of data to preserve, such as `{ "users": { "is": "durable" } }`. Kinds can be
+  // added freely. A release is ineligible if it drops a kind without listing that kind in
+  // `retired`, or makes a durable kind ephemeral.
+  kinds: table(64, dataKind).orEmpty()
+}).map((rules, field) => {
+  if (rules.oneWay === true) checkOneWay(rules.class, field)
+  return rules
+})
+
+function checkOneWay(stateClass: string, field: Field): void {
+  if (stateClass === 'none' || stateClass === 'snapshot') {
     const hint = 'use class "external" for a program that converts its own data'
-    oneWay.fail(`cannot be used with class ${rules.class}`, hint)
+    field.refuse('oneWay', `cannot be used with class ${stateClass}`, hint)
   }
-  if (schema.or(true, () => false)) {
-    const hint = 'number the data format, and raise it with each change: "schema": 2, "from": [1]'
-    oneWay.fail('requires state.schema', hint)
-  }
+  const hint = 'number the data format, and raise it with each change: "schema": 2, "from": [1]'
+  if (!field.has('schema')) field.refuse('oneWay', 'requires state.schema', hint)
 }
 
-function readSchema(field: Field): number {
-  return field.integer(0, 0xffffffff)
-}
+export const migrate = section('migrate', {
+  run: hookCommand, // What to run.
+  down: hookCommand.orNull(), // The command that converts the state back, for a rollback.
+  timeout: hookTime.default(600) // Time limit.
+})
 
-function readKinds(field: Field): ReadonlyMap<string, Kind> {
-  return new Map(
-    field.entries(64).map(([name, value]) => {
-      const get = value.object('is', 'count')
-      const is = get('is').oneOf('durable', 'ephemeral', 'inPlace')
-      const count = get('count').or('same', (rule) => rule.oneOf('same', 'atLeast', 'any'))
-      return [name, { is, count }]
-    })
-  )
-}
+export const check = section('check', {
+  run: hookCommand, // What to run.
+  timeout: hookTime.default(60) // Time limit.
+})
 
-export function readMigrate(field: Field, isImage: boolean): OtaJson['migrate'] {
-  const get = field.object('run', 'down', 'timeout')
-  return {
-    run: readHook(get('run'), isImage),
-    down: get('down').or(null, (value) => readHook(value, isImage)),
-    timeoutMs: get('timeout').or(600_000, (value) => value.seconds(1, DAY_S))
-  }
-}
+export const release = section('release', {
+  run: portlessCommand, // What to run, with the path placeholders of `start`.
+  timeout: hookTime.default(600) // Time limit.
+}).hint('for example: { "run": ["python3", "manage.py", "migrate"] }')
 
-/** Reads the hook that counts the items in the app's state. */
-export function readCheck(field: Field, isImage: boolean): Hook {
-  const get = field.object('run', 'timeout')
-  const timeoutMs = get('timeout').or(60_000, (value) => value.seconds(1, DAY_S))
-  return { run: readHook(get('run'), isImage), timeoutMs }
-}
+const persistentPaths = set(64, text(512).with({ pattern: '^[^/]' }).map(cleanPersistentPath))
 
-export function readRelease(field: Field, isImage: boolean): Hook {
-  if (!field.isObject) {
-    field.fail('expected an object', 'for example: { "run": ["python3", "manage.py", "migrate"] }')
-  }
-  const get = field.object('run', 'timeout')
-  const timeoutMs = get('timeout').or(600_000, (value) => value.seconds(1, DAY_S))
-  return { run: readStart(get('run'), { ports: [], isImage }), timeoutMs }
-}
+export const persist = section('persist', {
+  folders: persistentPaths.or([]), // Folders, such as `uploads`.
+  files: persistentPaths.or([]) // Files, each with SQLite's journals.
+})
+  .hint('for example: { "folders": ["uploads"], "files": ["app.db"] }')
+  .map(({ folders, files }, field) => {
+    const all = [...folders, ...files.flatMap(withSqliteFiles)]
+    for (const [index, path] of all.entries()) {
+      const outer = all.find((other, i) => i !== index && `${path}/`.startsWith(`${other}/`))
+      if (outer === undefined) continue
+      field.fail(`"${path}" is already covered`, "list it once; a file includes SQLite's journals")
+    }
+    return { folders, files }
+  })
 
-export function readPersist(field: Field): Persist {
-  if (!field.isObject) {
-    field.fail('expected an object', 'for example: { "folders": ["uploads"], "files": ["app.db"] }')
-  }
-  const get = field.object('folders', 'files')
-  const folders = get('folders').or([], (value) => value.set(64, readPersistentPath))
-  const files = get('files').or([], (value) => value.set(64, readPersistentPath))
-  const all = [...folders, ...files.flatMap(withSqliteFiles)]
-  for (const [index, path] of all.entries()) {
-    const outer = all.find((other, i) => i !== index && `${path}/`.startsWith(`${other}/`))
-    if (outer === undefined) continue
-    field.fail(`"${path}" is already covered`, "list it once; a file includes SQLite's journals")
-  }
-  return { folders, files }
-}
-
-export function readWritableFolders(
-  field: Field,
-  persist: Field,
-  isImage: boolean
-): readonly string[] {
-  if (isImage) field.fail('cannot be used with an image', 'a container can write to its own files')
+export const writable = new Shape(persistentPaths.schema, (field, scope) => {
+  if (scope.isImage)
+    field.fail('cannot be used with an image', 'a container can write to its own files')
   if (field.isObject || field.isText) field.fail('expected a list', 'for example: ["tmp/cache"]')
-  const paths = field.set(64, readPersistentPath)
-  const { folders, files } = persist.or({ folders: [], files: [] }, readPersist)
-  for (const [index, path] of paths.entries()) {
-    const other = [...paths.slice(0, index), ...folders, ...files].find(
-      (one) => `${path}/`.startsWith(`${one}/`) || one.startsWith(`${path}/`)
-    )
-    if (other === undefined) continue
-    const hint = 'list each path once: data under "persist", and a cache under "writable"'
-    field.fail(`"${path}" overlaps "${other}"`, hint)
-  }
-  return paths
-}
+  return persistentPaths.read(field, scope)
+})
 
-export function readSharedFolder(field: Field): string {
-  const text = field.text(512)
-  const [, top = '', rest = ''] = /^(\{state\}\/|\/)?(.*)$/s.exec(text) ?? []
+export const sharedFolder = text(512).with({ minLength: 1 }).map(cleanSharedFolder)
+
+function cleanSharedFolder(written: string, field: Field): string {
+  const [, top = '', rest = ''] = /^(\{state\}\/|\/)?(.*)$/s.exec(written) ?? []
   if (rest === '' || rest === '{state}')
-    field.fail(`"${text}" is not one folder`, 'to share all files, set handover.class to "overlap"')
+    field.fail(
+      `"${written}" is not one folder`,
+      'to share all files, set handover.class to "overlap"'
+    )
   if (top !== '' && /(?:^|\/)\.{0,2}\/|(?:^|\/)\.\.?$/.test(rest))
-    field.fail(`"${text}" has an empty name, "." or ".."`)
-  return top + readPersistentPath(new Field(rest, field.path, field.file))
+    field.fail(`"${written}" has an empty name, "." or ".."`)
+  return top + cleanPersistentPath(rest, field)
 }
 
-/** A name that leads to none of the app's data would leave the pause in place without a word. */
-export function checkSharedFolders({ handover, persist }: OtaJson, field: Field): void {
-  const unknown = handover.sharedFolders?.find(
-    (path) =>
-      !/^[/{]/.test(path) && !persist?.folders.some((one) => `${path}/`.startsWith(`${one}/`))
-  )
-  if (unknown === undefined) return
-  field.fail(
-    `the shared folder "${unknown}" is not in persist.folders`,
-    'list it there too, or name a folder elsewhere as in "{state}/uploads" or "/srv/uploads"'
-  )
-}
-
-function readPersistentPath(field: Field): string {
-  const text = field.text(512)
-  const path = text.replace(/^\.\//, '').replace(/\/$/, '')
+function cleanPersistentPath(written: string, field: Field): string {
+  const path = written.replace(/^\.\//, '').replace(/\/$/, '')
   if (path.split('/').some((part) => ['', '.', '..'].includes(part) || part !== part.trim())) {
     const hint = 'use a relative path such as "uploads"; upgrades do not touch paths elsewhere'
-    field.fail(`"${text}" is not a path inside the release folder`, hint)
+    field.fail(`"${written}" is not a path inside the release folder`, hint)
   }
   if (/[*?[\]\\{}]/.test(path)) {
     field.fail(
-      `"${text}" is not a plain path`,
+      `"${written}" is not a plain path`,
       'use "/" between names, and no pattern or placeholder'
     )
   }
-  if (/^(?:ota|params)\.json(?:\/|$)/.test(path)) field.fail(`"${text}" belongs to the release`)
+  if (/^(?:ota|params)\.json(?:\/|$)/.test(path)) field.fail(`"${written}" belongs to the release`)
   return path
 }
 

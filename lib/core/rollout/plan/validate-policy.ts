@@ -6,7 +6,7 @@ import type { Release } from '../../records/authority/release.ts'
 import { analysisTermsOf } from '../../records/authority/analysis-extension.ts'
 import { followerSpreadOf } from '../../records/authority/follower-extension.ts'
 import { strataOf } from '../../records/authority/strata-extension.ts'
-import { findApprovalError } from './read-approval-terms.ts'
+import { ballotOf, endorserOf } from '../../records/authority/approval-extensions.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
 import { metricsOf, stopsOf } from './gate-extensions.ts'
 import { parseSelector } from './selector.ts'
@@ -225,3 +225,13 @@ const checkDuration = rangeCheck(exactDuration)
 const checkShare = rangeCheck(exactShare)
 const checkFraction = rangeCheck((ppm) => String(ppm / PPM))
 const checkFactor = rangeCheck((thousandths) => String(thousandths / 1_000))
+
+/** Returns the path and reason of the first invalid term of a vote or an endorsement, or null. */
+function findApprovalError({ approvals, ext }: Policy): readonly [string, string] | null {
+  if (ballotOf(ext) === 'unreadable') return ['votes', 'the terms cannot be read']
+  if (endorserOf(ext) === 'unreadable') return ['endorse', 'the key cannot be read']
+  const { votesNeedPpm, votesWithinMs } = approvals
+  if (votesNeedPpm === 0) return null
+  const isInRange = votesWithinMs >= MINUTE && votesWithinMs <= 90 * DAY
+  return isInRange ? null : ['votes.within', 'must be between 1 minute and 90 days']
+}

@@ -16,7 +16,7 @@ import {
 } from '../../launcher/asset-index.ts'
 import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
 import { hashedName } from '../../launcher/measure/path-segments.ts'
-import type { AssetFolder } from '../../../core/records/ota-json/types.ts'
+import type { AssetFolder } from '../../../core/records/ota-json/top-level.ts'
 import { readOtaJson } from '../spec/runspec.ts'
 import type { InstalledTrees } from '../trees/installed-trees.ts'
 import type { HomeContext } from '../spec/installation.ts'

@@ -4,13 +4,8 @@ import { connect } from 'node:net'
 import { stripVTControlCharacters } from 'node:util'
 import { errorMessage } from '../../../core/base/errors.ts'
 import { inBackground } from '../../../core/base/resource.ts'
-import { sourcesOf } from '../../../core/records/ota-json/metrics-section.ts'
-import type {
-  Argv,
-  MetricSource,
-  MetricsEndpoint,
-  ScrapedMetric
-} from '../../../core/records/ota-json/types.ts'
+import type { Argv, MetricsEndpoint } from '../../../core/records/ota-json/types.ts'
+import { sourcesOf, type ScrapedMetric } from '../../../core/records/ota-json/metrics-section.ts'
 import {
   formatSelector,
   isPresent,
@@ -18,7 +13,8 @@ import {
   readingOf,
   scrape,
   similarSeries,
-  type Scraped
+  type Scraped,
+  type MetricSource
 } from '../../../core/records/prometheus-text.ts'
 import { MIB, SECOND } from '../../../core/base/units.ts'
 import { mergeHeaders, type RequestHeaders } from '../../../core/records/ota-json/probe-headers.ts'

@@ -3,14 +3,16 @@ import { join } from 'node:path'
 import type { Disk } from '../../../core/base/ports.ts'
 import { manifestsEqualExcept } from '../../../core/artifact/manifest.ts'
 import { scanTree } from '../../../core/artifact/scan.ts'
+import { sameProgram } from '../../../core/records/ota-json/decode.ts'
 import {
   changedParams,
   decodeParams,
   encodeParams,
   restartFor,
-  sameProgram
+  type ParamValues,
+  type Restart
 } from '../../../core/records/ota-json/params.ts'
-import type { OtaJson, ParamValues, Restart } from '../../../core/records/ota-json/types.ts'
+import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import type { Home } from '../home/home.ts'
 import { readOtaJson, readSignedFile } from './runspec.ts'
 import { withShippedFiles } from '../../../core/artifact/shipped-files.ts'

@@ -11,7 +11,7 @@ import {
   type PeerAnswer,
   type PeerRequest
 } from '../../../core/records/frames/peer-test.ts'
-import { peerTestSeconds } from '../../../core/records/ota-json/service-sections.ts'
+import { peerTestSecondsMax } from '../../../core/records/ota-json/service-sections.ts'
 import { verify } from '../../../core/trust/keys.ts'
 import type { GossipContext } from '../context.ts'
 import { RequestRelay, type RelayRules } from './request-relay.ts'
@@ -26,7 +26,7 @@ export class PeerTestExchange extends RequestRelay<PeerRequest, PeerAnswer> {
     const own: { key: Bytes | null } = { key: null }
     super(context.clock, {
       ...memberRules(context),
-      routes: { max: routesMax, lastsMs: peerTestSeconds.max * SECOND + routeMs },
+      routes: { max: routesMax, lastsMs: peerTestSecondsMax * SECOND + routeMs },
       endsHere: ({ to, oneIn }) =>
         to === null ? oneIn === 0 : own.key !== null && equal(to.node, own.key)
     })

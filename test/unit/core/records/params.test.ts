@@ -3,14 +3,13 @@ import test from 'brittle'
 import * as fc from 'fast-check'
 import { fromText, toText } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
-import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import {
   changedParams,
   decodeParams,
   encodeParams,
-  restartFor,
-  sameProgram
+  restartFor
 } from '../../../../lib/core/records/ota-json/params.ts'
+import { decodeOtaJson, sameProgram } from '../../../../lib/core/records/ota-json/decode.ts'
 import type { OtaJson } from '../../../../lib/core/records/ota-json/types.ts'
 
 const schema = {

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
-import { leastVersion, newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
+import { leastVersion } from '../../../../lib/publisher/pack/older-nodes.ts'
 
 const decode = (fields: object) =>
   decodeOtaJson(fromText(JSON.stringify({ ota: 1, name: 'a', ...fields })))
@@ -15,7 +15,7 @@ test('a release that nodes run is kept from those that might refuse its fields',
     { activate: { run: ['systemctl', 'restart', 'app'] } }
   ]) {
     t.is(leastVersion(decode(fields)), '0.32.0')
-    t.is(newestField(decode(fields)), null, 'no supported version is warned of')
+    t.is(decode(fields).newestField, undefined, 'no supported version is warned of')
   }
 })
 
