@@ -38,6 +38,11 @@ export function formatFleetMetrics(fleet: FleetSnapshot): string {
         sample(1, { channel, release, label, state })
       )
     ),
+    gauge(
+      'fleet_serving_nodes',
+      'Nodes that have just reported a working app.',
+      rollouts.flatMap(({ channel, serving }) => sample(serving.serving, { channel }))
+    ),
     ...(peers === 0 ? [] : [...nodeMetrics(fleet), ...rolloutMetrics(rollouts)])
   ])
 }

@@ -315,7 +315,9 @@ export function countServing(rows: readonly NodeRow[], scale = 1): Serving {
     .map((absence) => `${absent[absence]} ${absenceTexts[absence]}`)
   const share = `${scale > 1 ? 'about ' : ''}${serving} of ${pluralize(nodes, 'node')} serving`
   const text = notes.length === 0 ? share : `${share} (${notes.join(', ')})`
-  return { nodes, serving, ...absent, text }
+  const isOut = serving === 0 && absent.unknown < nodes
+  const tone = nodes === 0 ? 'muted' : isOut ? 'bad' : serving < nodes ? 'warn' : 'good'
+  return { nodes, serving, ...absent, tone, text }
 }
 
 function toRates({ requests, errors, p50Us, p95Us }: VersionRates): Rates {

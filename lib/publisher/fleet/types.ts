@@ -85,6 +85,7 @@ export type Absence = 'down' | 'stopped' | 'offline' | 'unknown'
 
 /** How many nodes serve now, on any release, and why the others do not. In a sample, these are estimates. */
 export type Serving = Readonly<Record<Absence | 'nodes' | 'serving', number>> & {
+  readonly tone: Tone
   readonly text: string
 }
 
@@ -304,11 +305,14 @@ export type FleetSnapshot = NodeList & {
   readonly releases: readonly ReleaseRow[]
 }
 
+/** The nodes that served a release at a time, and all that served. */
 export type AdoptionPoint = readonly [atMs: number, running: number, nodes: number]
 
 export type DashboardData = FleetSnapshot & {
   /** By release. */
   readonly adoption: Readonly<Record<string, readonly AdoptionPoint[]>>
+  /** The nodes that count in no rollout, such as revoked ones. */
+  readonly otherRows: readonly RolloutRow[]
   /** By channel, one line for each requirement that installations of the library lack. */
   readonly heldBack?: Readonly<Record<string, readonly string[]>>
 }

@@ -6,6 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Page } from 'playwright-core'
 import { noop } from '../../../lib/core/base/noop.ts'
 import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
+import { stateWithoutRollout } from '../../../lib/publisher/fleet/rollout-rows.ts'
 import type { FleetSnapshot } from '../../../lib/publisher/fleet/types.ts'
 import { openPage } from '../../support/publisher/dashboard/browser.ts'
 import { readExamples } from '../../support/docs/markdown-examples.ts'
@@ -15,7 +16,6 @@ import { networkFlags } from '../platforms/signer.ts'
 import { dailyDownloads } from './debian.ts'
 import { clientAddress, Clients, domain, writeGitea } from './gitea.ts'
 import { Container } from './machine.ts'
-import { stateSentence } from '../../../lib/publisher/dashboard/page/wording.ts'
 
 const withKey = '--yes --passphrase-fd 3 3<passphrase'
 const install = 'apt-get install --yes --no-install-recommends ./upswell.deb'
@@ -96,15 +96,20 @@ class Fleet {
       const { nodes, rollouts } = await statusOf<FleetSnapshot>(this.gateway, 'ota-publish')
       const online = nodes.filter(({ state }) => state !== 'offline')
       assert.deepEqual(online.map(({ name, version }) => `${name} ${version}`).toSorted(), own)
-      const rows = await page.getByRole('region', { name: 'Nodes' }).locator('tbody tr').all()
+      const rows = await page.locator('.nodes tbody tr').all()
       const cells = await Promise.all(rows.map((row) => row.locator('td').allTextContents()))
+      const expected = nodes.map((node) => {
+        const { state } =
+          rollouts[0]!.rows.find(({ key }) => key === node.key) ?? stateWithoutRollout(node)
+        return `${node.name} ${node.version ?? '–'} ${state}`
+      })
       assert.deepEqual(
-        cells.map(([name, , version, state]) => `${name} ${version} ${state}`).toSorted(),
-        nodes.map(({ name, version, state }) => `${name} ${version ?? '–'} ${state}`).toSorted()
+        cells.map(([name, state, version]) => `${name} ${version} ${state}`).toSorted(),
+        expected.toSorted()
       )
-      const shown = await page.getByRole('status').first().innerText()
+      const shown = await page.locator('.verdict').innerText()
       assert.match(shown, summary)
-      assert.equal(shown, stateSentence(rollouts[0]!))
+      assert.equal(shown, `${rollouts[0]!.headline.text}.`)
     }, this.#context.log)
     await page.screenshot({ path: join(this.#context.folder, `${step}.png`), fullPage: true })
   }

@@ -2,8 +2,7 @@ import { errorMessage, OtaError } from '../../../core/base/errors.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { parseUrl } from '../../../core/base/url-login.ts'
-import { heldBackByChannel } from '../../../publisher/fleet/held-back.ts'
-import { recordAdoption } from '../../../publisher/dashboard/adoption.ts'
+import { pageData } from '../../../publisher/dashboard/page-data.ts'
 import { currentEvents } from '../../../publisher/dashboard/events.ts'
 import { ProblemEvents } from '../../../publisher/dashboard/problem-events.ts'
 import { serveDashboard, type ServerOptions } from '../../../publisher/dashboard/server.ts'
@@ -41,14 +40,13 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
   const warn = (text: string): void => out.warn(text)
   const webhook = webhookOptions && (await Webhook.open({ ...publisher, warn }, webhookOptions))
   return await withObserver(context, home, async ({ observer, peer }) => {
-    let data: DashboardData = { ...takeSnapshot(observer, authority.trustState), adoption: {} }
+    let data = pageData(takeSnapshot(observer, authority.trustState), {})
     const startedMs = clock.steadyMs()
     let lookedMs = startedMs
     const look = (): DashboardData => {
       lookedMs = clock.steadyMs()
       const fleet = takeSnapshot(observer, authority.trustState, lookedMs - startedMs)
-      const adoption = recordAdoption(data.adoption, fleet)
-      return (data = { ...fleet, adoption, heldBack: heldBackByChannel(fleet) })
+      return (data = pageData(fleet, data.adoption))
     }
     const read = (): DashboardData => (clock.steadyMs() - lookedMs > SECOND ? look() : data)
     const server = await serveDashboard({ ...listen, read })

@@ -1,34 +1,32 @@
+/** Charts how many nodes have served the current release, and how many other versions. */
 import { h, type ComponentChild } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import UPlot from 'uplot'
 import type { AdoptionPoint, DashboardData, RolloutSummary } from '../../fleet/types.ts'
 import { card, el, placeholder } from './elements.ts'
 
+const title = 'Serving nodes by version'
 const height = 200
+/** Once a rollout has ended, the chart goes on for at least this long after the last change. */
 const minTailMs = 60_000
-const finalStates = new Set(['completed', 'halted', 'aborted', 'unknown'])
 
 export function adoptionCard(fleet: DashboardData, rollout: RolloutSummary): ComponentChild {
-  const { release, label, state } = rollout
+  const { release, label, headline } = rollout
   const recorded = fleet.adoption[release] ?? []
   const [first, last] = [recorded[0], recorded.at(-1)]
   if (first === undefined || last === undefined) {
-    return card(
-      'Adoption',
-      null,
-      placeholder('No data yet', 'The chart starts with the first node report.')
-    )
+    return card(title, null, placeholder('No data yet', 'The chart starts once a node serves.'))
   }
   const [lastMs, running, nodes] = last
   // A finished rollout would otherwise shrink to the left edge over time.
-  const tailMs = finalStates.has(state) ? Math.max(minTailMs, (lastMs - first[0]) / 4) : Infinity
+  const tailMs = headline.tone === 'busy' ? Infinity : Math.max(minTailMs, (lastMs - first[0]) / 4)
   const endMs = Math.max(lastMs + 1_000, Math.min(fleet.atMs, lastMs + tailMs))
   const points: readonly AdoptionPoint[] = [...recorded, [endMs, running, nodes]]
   const legend = [el('span', 'key old', 'other versions'), el('span', 'key new', label)]
   return card(
-    'Adoption',
+    title,
     legend,
-    h(Chart, { points, label: `${running} of ${nodes} nodes run ${label}` })
+    h(Chart, { points, label: `${running} serve ${label}, and ${nodes - running} another version` })
   )
 }
 

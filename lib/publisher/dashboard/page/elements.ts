@@ -1,45 +1,34 @@
-/** Elements shared by the panels. Preact renders all strings as text. */
+/** Elements and number formats that the cards share. Preact renders all strings as text. */
 import { h, type ComponentChild } from 'preact'
+import type { Tone } from '../../fleet/types.ts'
 
 /** Most urgent first. */
-export const tones = ['bad', 'warn', 'busy', 'idle', 'good'] as const
-type Tone = (typeof tones)[number]
+export const tones: readonly Tone[] = ['bad', 'warn', 'busy', 'muted', 'good']
 
-const statesByTone: Readonly<Record<Tone, readonly string[]>> = {
-  bad: ['halted', 'aborted', 'rejected', 'failed', 'failing', 'down', 'unhealthy', 'pending-halt'],
-  warn: ['stalled', 'hold', 'held', 'offline', 'rolling-back', 'outage', 'retrying'],
-  busy: [
-    'filling',
-    'baking',
-    'shadow',
-    'installing',
-    'downloading',
-    'upgrading',
-    'trial',
-    'planned'
-  ],
-  idle: [],
-  good: ['completed', 'running', 'in service']
-}
-const stateNames = new Map([
-  ['filling', 'rolling out'],
-  ['baking', 'observing'],
-  ['hold', 'blocked'],
-  ['planned', 'planned switch'],
-  ['pending-halt', 'halting'],
-  ['rolling-back', 'rolling back']
-])
-
-export function toneOf(state: string): Tone {
-  return tones.find((tone) => statesByTone[tone].includes(state)) ?? 'idle'
-}
+/** The class that gives an element the variable `--tone`. */
+export const toneClass = (tone: Tone): string => `tone-${tone}`
 
 export function el(tag: string, classes: string, ...children: ComponentChild[]): ComponentChild {
   return h(tag, { class: classes || undefined }, ...children)
 }
 
-export function badge(state: string, tone: Tone = toneOf(state)): ComponentChild {
-  return el('span', `badge ${tone}`, stateNames.get(state) ?? state)
+export function badge(text: string, tone: Tone): ComponentChild {
+  return el('span', `badge ${toneClass(tone)}`, text)
+}
+
+/** A command to copy. Tab reaches it, and selects it. */
+export function command(text: string): ComponentChild {
+  return h('code', { tabIndex: 0, onFocus: selectText }, text)
+}
+
+function selectText({ currentTarget }: Event): void {
+  getSelection()?.selectAllChildren(currentTarget as Node)
+}
+
+/** A named part of the page. It gets the focus if a focused element inside it disappears. */
+export function region(name: string, classes: string, ...body: ComponentChild[]): ComponentChild {
+  const attributes = { key: name, class: `card ${classes}`, 'aria-label': name, tabIndex: -1 }
+  return h('section', attributes, ...body)
 }
 
 export function card(
@@ -48,14 +37,48 @@ export function card(
   ...body: ComponentChild[]
 ): ComponentChild {
   const header = el('header', '', el('h2', '', title), el('div', 'muted', aside))
-  return h('section', { class: 'card', 'aria-label': title }, header, ...body)
+  return region(title, '', header, ...body)
 }
 
 export function placeholder(title: string, ...hint: ComponentChild[]): ComponentChild {
   return el('div', 'placeholder', el('strong', '', title), el('p', '', ...hint))
 }
 
+/** On a narrow screen, each row becomes a block without the column heads. */
 export function table(columns: readonly string[], rows: ComponentChild[]): ComponentChild {
   const head = el('thead', '', el('tr', '', ...columns.map((name) => el('th', '', name))))
-  return el('div', 'scroll', el('table', '', head, el('tbody', '', rows)))
+  return el('table', '', head, el('tbody', '', rows))
+}
+
+export function definitions(
+  entries: readonly (readonly [term: ComponentChild, meaning: ComponentChild])[],
+  name?: string
+): ComponentChild {
+  const items = entries.map(([term, meaning]) => [el('dt', '', term), el('dd', '', meaning)])
+  return h('dl', { class: 'facts', 'aria-label': name }, items)
+}
+
+const units = [
+  [86_400, 'days'],
+  [3_600, 'h'],
+  [60, 'min']
+] as const
+const dateTime = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' })
+
+export function formatSpan(ms: number): string {
+  const seconds = Math.max(0, ms / 1_000)
+  const [size, name] = units.find(([unit]) => seconds >= 2 * unit) ?? [1, 's']
+  return `${Math.round(seconds / size)} ${name}`
+}
+
+export function formatAge(ms: number): string {
+  return ms < 2_000 ? 'just now' : `${formatSpan(ms)} ago`
+}
+
+export function formatDate(ms: number): string {
+  return Number.isNaN(new Date(ms).getTime()) ? 'unknown' : dateTime.format(ms)
+}
+
+export function formatCount(count: number, noun: string): string {
+  return `${count.toLocaleString()} ${noun}${count === 1 ? '' : 's'}`
 }

@@ -1,15 +1,27 @@
+/** The dashboard's page. It polls the server, and only renders what the server has derived. */
 import { h, render, type ComponentChild } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { DashboardData, RolloutSummary } from '../../fleet/types.ts'
 import { adoptionCard } from './adoption-chart.ts'
-import { comparisonCard, rolloutCard, shownState, releasesCard, trustCard } from './rollout.ts'
-import { badge, el, placeholder, toneOf } from './elements.ts'
-import { formatAge, formatCount, formatSpan } from './format.ts'
+import {
+  badge,
+  command,
+  el,
+  formatAge,
+  formatCount,
+  formatSpan,
+  placeholder,
+  region,
+  toneClass,
+  tones
+} from './elements.ts'
 import { NodeTable } from './node-table.ts'
-import { leadingCards } from './problems.ts'
+import { adviceCards, servingCard } from './problems.ts'
+import { comparisonCard, releasesCard, rolloutCard, trustCard } from './rollout.ts'
 import { distinctProblems } from './wording.ts'
 
 const intervalMs = 1_000
+/** The page counts as disconnected if a response takes longer. */
 const timeoutMs = 5_000
 
 interface FleetState {
@@ -44,10 +56,7 @@ function useFleet(): FleetState {
 function App(): ComponentChild {
   const state = useFleet()
   const { fleet, lostForMs } = state
-  const count = distinctProblems(fleet?.problems ?? []).length
-  const title = [count > 0 && formatCount(count, 'problem'), fleet?.name, 'Upswell']
-    .filter(Boolean)
-    .join(' · ')
+  const title = [...alerts(state), fleet?.name, 'Upswell'].filter(Boolean).join(' · ')
   useEffect(() => {
     document.title = title
   }, [title])
@@ -61,28 +70,41 @@ function App(): ComponentChild {
       el('h1', '', fleet?.name ?? fleet?.network.slice(0, 8)),
       connection(state)
     ),
-    el(
+    h(
       'main',
-      lostForMs === null ? '' : 'stale',
-      fleet && leadingCards(fleet),
-      warnings(state).map((text) => h('p', { class: 'banner warn', role: 'alert' }, text)),
-      fleet && [
-        h(Channels, { fleet, extraAgeMs: lostForMs ?? 0 }),
-        el('div', 'columns', releasesCard(fleet), trustCard(fleet))
-      ]
+      { class: lostForMs === null ? undefined : 'stale', tabIndex: -1 },
+      warnings(state).map((text) =>
+        h('p', { class: `banner ${toneClass('warn')}`, role: 'alert' }, text)
+      ),
+      fleet && servingCard(fleet),
+      fleet && adviceCards(fleet),
+      fleet && h(Channels, { fleet, extraAgeMs: lostForMs ?? 0 }),
+      fleet && el('div', 'columns', releasesCard(fleet), trustCard(fleet))
     )
   ]
 }
 
-function connection({ fleet, lostForMs }: FleetState): ComponentChild {
-  if (lostForMs !== null) return el('span', 'badge bad', 'Disconnected')
-  if (fleet === null) return el('span', 'badge idle', 'Loading')
-  if (fleet.peers === 0) return el('span', 'badge warn', 'No peers')
-  const age = fleet.ageMs === null ? '' : ` · last report ${formatAge(fleet.ageMs)}`
+/** What is wrong, for the title of a tab in the background. */
+function alerts({ fleet, lostForMs }: FleetState): readonly string[] {
+  if (lostForMs !== null) return ['Disconnected']
+  if (fleet === null) return []
+  const count = distinctProblems(fleet.problems).length
   return [
-    el('span', 'muted', formatCount(fleet.peers, 'peer'), age),
-    el('span', 'badge good', 'Live')
+    ...(fleet.peers === 0 ? ['No peers'] : []),
+    ...fleet.rollouts.flatMap(({ serving }) =>
+      serving.serving < serving.nodes ? serving.text : []
+    ),
+    ...(count > 0 ? [formatCount(count, 'problem')] : [])
   ]
+}
+
+/** It is never green, since it says nothing about the fleet's health. */
+function connection({ fleet, lostForMs }: FleetState): ComponentChild {
+  if (lostForMs !== null) return badge('Disconnected', 'bad')
+  if (fleet === null) return badge('Loading', 'muted')
+  if (fleet.peers === 0) return badge('No peers', 'warn')
+  const age = fleet.ageMs === null ? '' : ` · last report ${formatAge(fleet.ageMs)}`
+  return [el('span', 'muted', formatCount(fleet.peers, 'peer'), age), badge('Live', 'muted')]
 }
 
 function warnings({ fleet, lostForMs }: FleetState): string[] {
@@ -101,9 +123,6 @@ function warnings({ fleet, lostForMs }: FleetState): string[] {
   return texts
 }
 
-const isOpen = ({ state }: RolloutSummary): boolean =>
-  toneOf(state) === 'busy' || ['failing', 'hold', 'stalled', 'pending-halt'].includes(state)
-
 /** The channel to show unless one is chosen: where something is wrong, or else where work goes on. */
 function mostUrgent({ rollouts, problems, releases }: DashboardData): RolloutSummary | undefined {
   const isCritical = ({ channel }: RolloutSummary): boolean =>
@@ -111,8 +130,8 @@ function mostUrgent({ rollouts, problems, releases }: DashboardData): RolloutSum
   const ranks: readonly ((rollout: RolloutSummary) => number | boolean)[] = [
     isCritical,
     ({ channel }) => problems.some((problem) => problem.channel === channel),
-    ({ state }) => state === 'halted' || state === 'failing',
-    isOpen,
+    ({ serving }) => serving.tone === 'bad',
+    ({ headline }) => -Math.min(tones.indexOf(headline.tone), tones.indexOf('muted')),
     ({ nodes }) => nodes,
     ({ channel }) => channel === 'stable',
     ({ channel }) => channel === releases[0]?.channel
@@ -133,27 +152,41 @@ function Channels({ fleet, extraAgeMs }: ChannelsProps): ComponentChild {
   const { rollouts } = fleet
   const rollout = rollouts.find(({ channel }) => channel === chosen) ?? mostUrgent(fleet)
   const shown = rollouts.length > 1 ? (rollout?.channel ?? null) : null
-  const nodes = h(NodeTable, { key: 'nodes', list: fleet, channel: shown, extraAgeMs })
+  const nodes = h(NodeTable, { key: 'nodes', fleet, channel: shown, extraAgeMs })
   if (rollout === undefined) {
-    const command = el('code', '', 'ota-publish release DIR')
-    const empty = placeholder('No release yet', 'Publish the first one with ', command)
-    return [el('section', 'card', empty), nodes]
+    const hint = ['Publish the first one with ', command('ota-publish release DIR')]
+    return [region('Rollout', '', placeholder('No release yet', hint)), nodes]
   }
-  const tabs = rollouts.map((tab) =>
+  const tabs = rollouts.map(({ channel, headline }) =>
     h(
       'button',
-      { 'aria-pressed': tab === rollout, onClick: () => choose(tab.channel) },
-      tab.channel,
+      { key: channel, 'aria-pressed': channel === shown, onClick: () => choose(channel) },
+      channel,
       ' ',
-      badge(shownState(tab))
+      badge(headline.state, headline.tone)
     )
   )
   return [
     tabs.length > 1 && h('nav', { class: 'buttons', 'aria-label': 'Channels' }, tabs),
     rolloutCard(rollout, fleet),
-    el('div', 'columns', adoptionCard(fleet, rollout), comparisonCard(fleet, rollout)),
-    nodes
+    nodes,
+    el('div', 'columns', adoptionCard(fleet, rollout), comparisonCard(rollout))
   ]
 }
 
+/** When an update removes the focused element, its card gets the focus, so that Tab goes on from there. */
+function keepFocus(): void {
+  let path: readonly EventTarget[] = []
+  addEventListener('focusin', (event) => {
+    path = event.composedPath()
+  })
+  new MutationObserver(() => {
+    const [focused, ...ancestors] = path.filter((target) => target instanceof HTMLElement)
+    if (focused?.isConnected !== false || document.activeElement !== document.body) return
+    const successor = ancestors.find((one) => one.isConnected && one.hasAttribute('tabindex'))
+    successor?.focus({ preventScroll: true })
+  }).observe(document.body, { childList: true, subtree: true })
+}
+
+keepFocus()
 render(h(App, null), document.body)

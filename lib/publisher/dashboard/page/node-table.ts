@@ -1,55 +1,63 @@
+/** The table of nodes, with its search, its pages and the meaning of each state. */
 import { h, type ComponentChild } from 'preact'
 import { useState } from 'preact/hooks'
-import type { Problem } from '../../../core/problems/types.ts'
 import type { RunningProcess } from '../../../core/records/process-status.ts'
-import type { FleetSnapshot, NodeRow } from '../../fleet/types.ts'
-import { badge, card, el, placeholder, table, toneOf, tones } from './elements.ts'
-import { formatAge, formatCount } from './format.ts'
-import { toneOfProblem } from './problems.ts'
-import { inviteNote, shownDetail, shownNodeState, shownProcessName } from './wording.ts'
+import type { DashboardData, NodeRow, ReleaseRow, RolloutRow } from '../../fleet/types.ts'
+import {
+  badge,
+  card,
+  command,
+  definitions,
+  el,
+  formatAge,
+  formatCount,
+  placeholder,
+  table
+} from './elements.ts'
+import { nodeMeanings } from './states.ts'
+import { inviteNote, shownDetail, shownProcessName } from './wording.ts'
 
 const pageSize = 50
 
+/** A node's part in its channel's rollout, with what the node reports. */
+type Entry = RolloutRow & { readonly node: NodeRow }
+
 interface Props {
-  readonly list: FleetSnapshot
-  /** Leaves out the nodes of the other tabs; null if there are none. */
+  readonly fleet: DashboardData
+  /** Leaves out the nodes of the other tabs, except in a search; null if there are no tabs. */
   readonly channel: string | null
-  /** The age of the list itself. */
+  /** The age of the data itself. */
   readonly extraAgeMs: number
 }
 
-/** Lists problems first. Search covers all nodes, but only one page is rendered. */
-export function NodeTable({ list: all, channel, extraAgeMs }: Props): ComponentChild {
-  const list = withoutFollowers(all)
+/** Lists the exceptions first. Search covers all nodes, but only one page is rendered. */
+export function NodeTable({ fleet, channel, extraAgeMs }: Props): ComponentChild {
   const [filter, setFilter] = useState({ query: '', state: '', page: 0 })
-  const { sample, total } = list
-  if (list.nodes.length === 0) {
-    const command = el('code', '', 'ota-node setup INVITE')
-    return card('Nodes', null, placeholder('No node has reported', 'Start one with ', command))
+  const all = entriesOf(fleet)
+  if (all.length === 0) {
+    const hint = ['Start one with ', command('ota-node setup INVITE')]
+    return card('Nodes', null, placeholder('No node has reported', hint))
   }
-  const otherTabs = list.rollouts.map((one) => one.channel).filter((name) => name !== channel)
-  const nodes = list.nodes.filter((node) => !channel || !otherTabs.includes(node.channel ?? ''))
-  const worst = new Map(list.problems.toReversed().map((problem) => [problem.node?.key, problem]))
-  const urgency = (node: NodeRow): number => tones.indexOf(toneOfNode(node, worst.get(node.key)))
-  const sorted = nodes.toSorted((a, b) => urgency(a) - urgency(b))
-  const hasState = (state: string) =>
-    sorted.filter((node) => state === '' || shownNodeState(node) === state)
-  const words = filter.query.toLowerCase().split(/\s+/)
-  const found = hasState(filter.state).filter((node) => matches(node, words))
+  const words = filter.query.toLowerCase().match(/\S+/g) ?? []
+  const tab = words.length === 0 ? channel : null
+  const otherTabs = fleet.rollouts.map((one) => one.channel).filter((name) => name !== tab)
+  const listed = all.filter(({ node }) => tab === null || !otherTabs.includes(node.channel ?? ''))
+  const matching = listed.filter((entry) => matches(entry, words))
+  const withState = (state: string) => matching.filter((one) => state === '' || one.state === state)
+  const found = withState(filter.state)
   const page = Math.max(0, Math.min(filter.page, Math.ceil(found.length / pageSize) - 1))
-  const layout = layoutOf(list, nodes, extraAgeMs)
-  const rows = found
-    .slice(page * pageSize, (page + 1) * pageSize)
-    .map((node) => row(node, worst.get(node.key), layout))
+  const layout = layoutOf(fleet, listed, extraAgeMs)
+  const rows = found.slice(page * pageSize, (page + 1) * pageSize).map((one) => row(one, layout))
   const search = h('input', {
     type: 'search',
-    placeholder: 'Search name, label, version or reason',
+    placeholder: 'Search name, label, version or state',
     'aria-label': 'Search nodes',
     value: filter.query,
     onInput: ({ target }: Event) =>
       setFilter({ ...filter, query: (target as HTMLInputElement).value, page: 0 })
   })
-  const buttons = [...new Set(['', ...sorted.map(shownNodeState), filter.state])].map((state) =>
+  const states = new Map(listed.map(({ state, tone }) => [state, tone]))
+  const buttons = [...new Set(['', ...states.keys(), filter.state])].map((state) =>
     h(
       'button',
       {
@@ -58,50 +66,65 @@ export function NodeTable({ list: all, channel, extraAgeMs }: Props): ComponentC
         onClick: () => setFilter({ ...filter, state, page: 0 })
       },
       `${state || 'all'} `,
-      el('span', 'muted', hasState(state).length.toLocaleString())
+      el('span', 'muted', withState(state).length.toLocaleString())
     )
   )
-  const size = formatCount(total, 'node')
-  const shown = channel === null ? size : `${formatCount(nodes.length, 'node')} on ${channel}`
+  // A sample that has room for followers contains every member.
+  const size =
+    fleet.sample && all.length === fleet.nodes.length
+      ? `A random sample of ${all.length.toLocaleString()} of about ${formatCount(fleet.total, 'node')}`
+      : formatCount(listed.length, 'node') + (tab === null ? '' : ` on ${tab}`)
   return card(
     'Nodes',
-    sample ? `A random sample of ${list.nodes.length.toLocaleString()} of about ${size}` : shown,
+    size,
     el('div', 'toolbar', search, el('div', 'buttons', buttons)),
     rows.length === 0
       ? placeholder('No node matches', 'Change the search or the state filter.')
       : el('div', 'nodes', table(layout.columns, rows)),
-    layout.note !== null && el('p', 'muted', `Note: ${layout.note}.`),
-    found.length > pageSize && pager(page, found.length, (to) => setFilter({ ...filter, page: to }))
+    found.length > pageSize &&
+      pager(page, found.length, (to) => setFilter({ ...filter, page: to })),
+    definitions(
+      [...states].map(([state, tone]) => [badge(state, tone), nodeMeanings[state]]),
+      'States'
+    ),
+    layout.note !== null && el('p', 'muted', `Note: ${layout.note}.`)
   )
 }
 
-/** The rollout's card sums them up. A sample that has room for followers contains every member. */
-function withoutFollowers(list: FleetSnapshot): FleetSnapshot {
-  const nodes = list.nodes.filter(({ follower }) => follower !== true)
-  if (nodes.length === 0 || nodes.length === list.nodes.length) return list
-  return { ...list, nodes, sample: false, total: nodes.length }
+function entriesOf({ rollouts, otherRows, nodes }: DashboardData): readonly Entry[] {
+  const reports = new Map(nodes.map((node) => [node.key, node]))
+  // A node whose channel is unknown has a row in every rollout.
+  const all = [...rollouts.flatMap(({ rows }) => rows), ...otherRows]
+  return [...new Map(all.map((one) => [one.key, one])).values()].flatMap((one) => {
+    const node = reports.get(one.key)
+    return node === undefined ? [] : [{ ...one, node }]
+  })
 }
 
-interface Layout extends Pick<FleetSnapshot, 'releases'> {
+interface Layout extends Pick<DashboardData, 'releases' | 'problems'> {
   /** Without those that would be empty. */
   readonly columns: readonly string[]
   readonly note: string | null
-  /** Nodes with such a name are shown with their key. */
-  readonly sharedNames: ReadonlySet<string>
   readonly extraAgeMs: number
 }
 
 function layoutOf(
-  { releases }: FleetSnapshot,
-  nodes: readonly NodeRow[],
+  { releases, problems }: DashboardData,
+  entries: readonly Entry[],
   extraAgeMs: number
 ): Layout {
-  const labels = nodes.some((node) => labelsOf(node).length > 0) ? ['Labels'] : []
-  const processes = nodes.some((node) => node.processes?.entries.length) ? ['Processes'] : []
-  const columns = ['Name', ...labels, 'Version', 'State', ...processes, 'Last seen', 'Reason']
-  const names = nodes.map(({ name }) => name).toSorted()
-  const sharedNames = new Set(names.filter((name, index) => name === names[index + 1]))
-  return { releases, columns, sharedNames, note: inviteNote(nodes), extraAgeMs }
+  const nodes = entries.map(({ node }) => node)
+  const columns = [
+    'Name',
+    'State',
+    'Version',
+    ...(entries.some(({ figures }) => figures.length > 0) ? ['Measured'] : []),
+    ...(nodes.some((node) => labelsOf(node).length > 0) ? ['Labels'] : []),
+    ...(nodes.some((node) => node.processes?.entries.length) ? ['Processes'] : []),
+    'Last seen',
+    'Reason'
+  ]
+  return { releases, problems, columns, note: inviteNote(nodes), extraAgeMs }
 }
 
 const processNotes = new Map([
@@ -111,7 +134,7 @@ const processNotes = new Map([
 ])
 
 /** A process of another release than the node's has its version. */
-function processesOf(node: NodeRow, { releases }: Layout): readonly string[] {
+function processesOf(node: NodeRow, releases: readonly ReleaseRow[]): readonly string[] {
   const { checks = [], processes: { entries = [], omitted = 0 } = {} } = node
   const isServing = !['offline', 'unknown', 'down'].includes(node.state) && !node.faults?.app
   const main = checks
@@ -133,11 +156,6 @@ function labelCell(texts: readonly string[]): ComponentChild {
   )
 }
 
-/** The worse of its state and its problem. */
-function toneOfNode({ state }: NodeRow, problem: Problem | undefined): (typeof tones)[number] {
-  return problem === undefined || toneOf(state) === 'bad' ? toneOf(state) : toneOfProblem(problem)
-}
-
 function labelsOf({ labels, kind, member, revoked, channel }: NodeRow): string[] {
   return [
     ...(member ? [] : [revoked ? 'revoked' : 'no invite']),
@@ -147,48 +165,57 @@ function labelsOf({ labels, kind, member, revoked, channel }: NodeRow): string[]
   ]
 }
 
-function matches(node: NodeRow, words: readonly string[]): boolean {
-  const { name, version, channel, state, detail, key } = node
+function matches(
+  { name, version, state, note, key, node }: Entry,
+  words: readonly string[]
+): boolean {
   const processes = node.processes?.entries.map((entry) => entry.name) ?? []
-  const text = [name, version, channel, state, detail, ...processes, ...labelsOf(node)]
+  const text = [
+    name,
+    version,
+    node.channel,
+    state,
+    note,
+    node.detail,
+    ...processes,
+    ...labelsOf(node)
+  ]
     .join(' ')
     .toLowerCase()
   // oxlint-disable-next-line messages/no-matching -- It looks for what the user has typed.
   return words.every((word) => text.includes(word) || (word.length >= 6 && key.startsWith(word)))
 }
 
-function row(node: NodeRow, problem: Problem | undefined, layout: Layout): ComponentChild {
-  const { columns, note, extraAgeMs } = layout
-  const tone = toneOfNode(node, problem)
+function row(entry: Entry, layout: Layout): ComponentChild {
+  const { key, name, state, tone, version, figures, note, node } = entry
+  const { columns, releases, problems, extraAgeMs } = layout
+  const reason =
+    shownDetail(node, layout.note !== null) || problems.find((one) => one.node?.key === key)?.text
+  const measured = figures.map((one) => el('span', 'figure', `${one.name} ${one.text}`))
   return h(
     'tr',
-    { key: node.key },
-    h(
-      'td',
-      { title: node.key },
-      el('strong', '', node.name),
-      layout.sharedNames.has(node.name) && [' ', el('span', 'id', node.key.slice(0, 8))]
-    ),
+    { key },
+    h('td', { title: key }, el('strong', '', name)),
+    el('td', '', badge(state, tone)),
+    el('td', '', version ?? '–'),
+    columns.includes('Measured') && el('td', '', measured),
     columns.includes('Labels') && labelCell(labelsOf(node)),
-    el('td', '', node.version ?? '–'),
-    el('td', '', badge(shownNodeState(node), tone)),
-    columns.includes('Processes') && labelCell(processesOf(node, layout)),
+    columns.includes('Processes') && labelCell(processesOf(node, releases)),
     el('td', 'muted nowrap', formatAge(node.ageMs + extraAgeMs)),
-    el(
-      'td',
-      problem || tone === 'bad' ? '' : 'muted',
-      shownDetail(node, note !== null) || problem?.text
-    )
+    el('td', 'reason', state === 'measuring' ? note : reason)
   )
 }
 
+/** A button at the end of the list is not `disabled`, because it would lose the focus. */
 function pager(page: number, count: number, go: (page: number) => void): ComponentChild {
   const end = Math.min(count, (page + 1) * pageSize)
+  const button = (text: string, to: number, isAtEnd: boolean): ComponentChild =>
+    h('button', { 'aria-disabled': isAtEnd, onClick: () => go(isAtEnd ? page : to) }, text)
   return el(
     'footer',
     'buttons',
     el('span', 'muted', `${page * pageSize + 1}–${end} of ${count.toLocaleString()}`),
-    h('button', { disabled: page === 0, onClick: () => go(page - 1) }, 'Previous'),
-    h('button', { disabled: end === count, onClick: () => go(page + 1) }, 'Next')
+    button('Previous', page - 1, page === 0),
+    button('Next', page + 1, end === count)
   )
 }

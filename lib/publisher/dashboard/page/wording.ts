@@ -2,7 +2,7 @@
 import type { ProcessChecks } from '../../../core/records/process-checks.ts'
 import type { Remedy } from '../../../core/problems/remedy.ts'
 import type { Problem } from '../../../core/problems/types.ts'
-import type { Clause, NodeList, NodeRow, RolloutSummary } from '../../fleet/types.ts'
+import type { NodeList, NodeRow } from '../../fleet/types.ts'
 
 export type KnownNodes = Pick<NodeList, 'nodes' | 'sample'>
 
@@ -25,15 +25,6 @@ export function withNodeName(remedy: Remedy, { nodes, sample }: KnownNodes): str
 /** One cause is shown as one problem, without its symptoms on each node. */
 export function distinctProblems(problems: readonly Problem[]): readonly Problem[] {
   return problems.filter(({ explainedBy }) => explainedBy === undefined)
-}
-
-/** The summary for a view that shows the outlook by itself. */
-export function stateSentence({ clauses }: Pick<RolloutSummary, 'clauses'>): string {
-  return joinClauses(clauses.filter(({ kind }) => kind === 'verdict' || kind === 'note'))
-}
-
-export function joinClauses(all: readonly Clause[]): string {
-  return `${all.map(({ text }) => text).join('; ')}.`
 }
 
 /**

@@ -156,7 +156,7 @@ export class Drills {
       const own = await readStatus(join(shell.folder, node!.name))
       assert.notDeepEqual(own?.problems ?? [], [], `${node?.name} lists no problem of its own`)
     }
-    const first = this.#page.locator('main > :first-child')
+    const first = this.#page.locator('.serving + *')
     await first.filter({ hasText: text }).waitFor()
     assert.equal(await first.getAttribute('aria-label'), 'Problems')
     await this.#screenshot(step)

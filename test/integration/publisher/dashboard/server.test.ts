@@ -1,9 +1,9 @@
 import test from 'brittle'
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
-import { recordAdoption } from '../../../../lib/publisher/dashboard/adoption.ts'
 import { currentEvents } from '../../../../lib/publisher/dashboard/events.ts'
 import { formatFleetMetrics } from '../../../../lib/publisher/dashboard/metrics.ts'
+import { pageData } from '../../../../lib/publisher/dashboard/page-data.ts'
 import { serveDashboard } from '../../../../lib/publisher/dashboard/server.ts'
 import type { DashboardData } from '../../../../lib/publisher/fleet/types.ts'
 import { makeFleet, makeRow } from '../../../support/publisher/dashboard/samples.ts'
@@ -46,6 +46,7 @@ test('metrics omit what is unknown and take no label from a node', (t) => {
   const text = formatFleetMetrics(fleet)
   t.ok(text.includes('upswell_fleet_nodes{state="failed"} 1\n'))
   t.ok(text.includes('upswell_fleet_error_ratio{channel="stable",version="new"} 0.25\n'))
+  t.ok(text.includes('upswell_fleet_serving_nodes{channel="stable"} 2\n'))
   t.absent(text.includes('custom'))
   t.absent(formatFleetMetrics({ ...fleet, peers: 0 }).includes('fleet_nodes'))
 })
@@ -62,13 +63,21 @@ test('events cover halts, stalls, completions and expiry', (t) => {
   t.alike(eventIds({ ...unknown, trust, atMs: trust.expiresMs }), ['trust-expired/net/1'])
 })
 
-test('the adoption history is bounded and keeps both ends', (t) => {
-  let adoption: DashboardData['adoption'] = {}
-  for (let running = 0; running <= 2_000; running++) {
-    const rollouts = [{ ...halted.rollouts[0]!, running, nodes: 2_000 }]
-    adoption = recordAdoption(adoption, { ...halted, atMs: running, rollouts })
-  }
-  const counts = adoption['two']!.map(([, running]) => running)
-  t.ok(counts.length <= 600)
-  t.alike([counts[0], counts.at(-1)], [0, 2_000])
+test('the chart counts only serving nodes, is bounded and keeps both ends', (t) => {
+  const upgraded = makeRow('a', { release: 'two' })
+  const record = (before: DashboardData['adoption'], atMs: number, fields: object) =>
+    pageData({ ...makeFleet('baking', [{ ...upgraded, ...fields }, makeRow('b')]), atMs }, before)
+      .adoption
+  const stopped = { state: 'offline', departure: 'stopped' }
+  let adoption = record({}, 0, { release: 'one' })
+  for (let atMs = 1; atMs <= 2_000; atMs++)
+    adoption = record(adoption, atMs, atMs % 2 === 0 ? stopped : {})
+  const points = adoption['two']!
+  t.ok(points.length <= 600)
+  t.alike(points[0], [0, 0, 2])
+  t.alike(points.slice(-2), [
+    [1_999, 1, 2],
+    [2_000, 0, 1]
+  ])
+  t.alike(record(adoption, 2_001, { unconfirmed: true, release: 'one' }), adoption)
 })

@@ -2,6 +2,7 @@ import type { TestContext } from 'brittle'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { chromium, type Page } from 'playwright-core'
+import { waitFor } from '../../wait.ts'
 
 /** Undefined if Chromium is not installed. */
 export const chromiumPath = (process.env['PATH'] ?? '')
@@ -39,4 +40,24 @@ export async function openPage(t: Pick<TestContext, 'teardown'>, url: string) {
 export async function screenshot(page: Page, name: string): Promise<void> {
   const folder = process.env['UPSWELL_SCREENSHOTS']
   if (folder) await page.screenshot({ path: join(folder, `dashboard-${name}.png`), fullPage: true })
+}
+
+export async function waitForTitle(page: Page, part: string): Promise<void> {
+  const hasIt = async () => (await page.title()).includes(part)
+  await waitFor(`"${part}" in the title`, hasIt, { timeoutMs: 120_000 })
+}
+
+/** The texts that do not fit into the width of a phone. */
+export async function cutOffOnPhone(page: Page, name: string): Promise<readonly string[]> {
+  const desktop = page.viewportSize()!
+  await page.setViewportSize({ width: 390, height: 800 })
+  // The chart has its new size after the next frame.
+  await page.evaluate(
+    'new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))'
+  )
+  const outside: string[] = await page.evaluate(`[...document.querySelectorAll('body *')]
+    .filter((one) => one.getBoundingClientRect().right > 390).map((one) => one.textContent)`)
+  await screenshot(page, `${name}-phone`)
+  await page.setViewportSize(desktop)
+  return outside
 }

@@ -120,6 +120,7 @@ export function makeFleet(
       }
     ],
     releases: [{ ...release, issuedMs: atMs, signers: ['a'], resume: 0 }],
+    otherRows: [],
     adoption: { two: [[atMs - 60_000, 1, nodes.length]] }
   }
 }

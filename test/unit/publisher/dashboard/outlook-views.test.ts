@@ -10,7 +10,6 @@ import { currentEvents } from '../../../../lib/publisher/dashboard/events.ts'
 import { webhookBody } from '../../../../lib/publisher/dashboard/webhook-formats.ts'
 import { haltEvidence } from '../../../../lib/publisher/fleet/rollout-state.ts'
 import { makeFleet, makeProblem } from '../../../support/publisher/dashboard/samples.ts'
-import { joinClauses } from '../../../../lib/publisher/dashboard/page/wording.ts'
 
 const abort = remedy('to end this rollout', { kind: 'abort', release: 'two' })
 const needed: Outlook = {
@@ -33,7 +32,7 @@ function halted(...problems: readonly Problem[]) {
     { kind: 'verdict', text: '2.0.0 was halted' },
     { kind: 'advice', text: 'THE CAUSE; abort' }
   ] as const
-  const summary = joinClauses(clauses)
+  const summary = `${clauses.map(({ text }) => text).join('; ')}.`
   const processes = [{ name: 'web', checks: ['probe'], text: 'a probe' }] as const
   const rollout = { ...fleet.rollouts[0]!, outlook: needed, summary, clauses, processes }
   return { ...fleet, problems, rollouts: [rollout] }

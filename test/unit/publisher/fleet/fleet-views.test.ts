@@ -1,7 +1,6 @@
 import test from 'brittle'
 import { alloc, toHex } from '../../../../lib/core/base/bytes.ts'
 import { countLine, nodeTable } from '../../../../lib/cli/publish/output/nodes.ts'
-import { stateSentence } from '../../../../lib/publisher/dashboard/page/wording.ts'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
 import { planSentence, timeLeftText } from '../../../../lib/cli/publish/output/plan.ts'
 import { openMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
@@ -43,7 +42,8 @@ function observe(fields: Partial<ObservedRollout>) {
   const channel = { channel: 'stable', releases: [], rollout: null, inService: null, nodes: [] }
   const outlook = observedOutlook(rollout, state, channel)
   const { clauses } = summarizeRollout(rollout, state, outlook)
-  return { state, outlook, clauses, sentence: stateSentence({ clauses }) }
+  const stated = clauses.filter(({ kind }) => kind === 'verdict' || kind === 'note')
+  return { state, outlook, clauses, sentence: `${stated.map(({ text }) => text).join('; ')}.` }
 }
 
 const stateOf = (fields: Partial<ObservedRollout>) => observe(fields).state
