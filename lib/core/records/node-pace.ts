@@ -1,7 +1,7 @@
-/** What a node's status says about its traffic, and about the evidence that it is collecting. */
+/** What a node's status says about its traffic, the evidence that it is collecting, and the figures that it has measured. */
 import { struct, type Infer } from './codec/codec.ts'
 import { opt } from './codec/collections.ts'
-import { text, u8, uint } from './codec/primitives.ts'
+import { bool, text, u8, uint } from './codec/primitives.ts'
 
 /**
  * - `shadow`, `verify`: the shadow run or the release's `verify` command has yet to end.
@@ -68,4 +68,31 @@ export const nodePace = struct({
   /** The recent rate of successful requests, without health checks. */
   requestsPerHour: uint,
   awaits: opt(awaitedEvidence)
+})
+
+/** The length of the start of a release's id, in z32, by which a report's impact names it. */
+export const impactIdLength = 8
+
+/** What a node has counted with the last release that it has upgraded to, until it stopped watching that. */
+export type NodeImpact = Infer<typeof nodeImpact>
+const nodeImpact = struct({
+  release: text(impactIdLength),
+  /** The requests of users, and those of them that failed or had no answer within five seconds. */
+  requests: uint,
+  failed: uint,
+  unanswered: uint,
+  /** Unplanned exits of the main process. */
+  crashes: uint,
+  /** Whether the previous version has failed too. */
+  hadOutage: bool
+})
+
+/** Measurements for people to read. No decision depends on them. */
+export type NodeFigures = Infer<typeof nodeFigures>
+export const nodeFigures = struct({
+  /** The requests of about the last minute, and their latency in microseconds. */
+  recent: opt(struct({ requests: uint, errors: uint, p95Us: opt(uint) })),
+  /** Of the reading that the timing's `rises` names. Anyone can read a status, so `value` needs `"progress": true`. */
+  progress: opt(struct({ value: opt(uint), sinceRiseMs: opt(uint) })),
+  impact: opt(nodeImpact)
 })

@@ -9,7 +9,7 @@ import { ext, extensionsMax, inOrder, opt, type Ext } from './codec/collections.
 import { bool, fixed, id, oneOf, text, u32, u8, uint } from './codec/primitives.ts'
 import { statusBodyBytesMax } from './frames/status.ts'
 import type { NodeFaults } from './node-faults.ts'
-import { nodePace, nodeTiming, type NodePace } from './node-pace.ts'
+import { nodeFigures, nodePace, nodeTiming, type NodePace } from './node-pace.ts'
 import { nodePause } from './node-pause.ts'
 import { processChecks } from './process-checks.ts'
 import { sharedProcesses } from './process-status.ts'
@@ -292,11 +292,13 @@ const detailFields = {
   runningProcesses: field(180, runningProcesses, (all) =>
     shorterLists(all.entries).map(({ length }) => firstProcesses(all, length))
   ),
+  /** Like `pace`, it causes no new record by itself. Libraries and nodes before 0.35.0 omit it. */
+  figures: field(224, nodeFigures),
+  timing: field(215, nodeTiming),
   /** What has judged each process of the running release. Libraries omit it. */
   checks: field(175, processChecks),
   /** Without it, a reader derives the same kinds from the texts. */
   kinds: field(214, sentKinds),
-  timing: field(215, nodeTiming),
   pause: field(216, nodePause),
   'faults.missingCopy': field(198, struct({ cause: clipped(16) }))
 } satisfies FieldTable

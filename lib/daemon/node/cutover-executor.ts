@@ -67,6 +67,8 @@ export interface CutoverExecutorDeps {
   readonly mayPause: (release: Bytes) => boolean
   /** Whether the release has served here, and is started again while an outage may go on. */
   readonly retriesDuringOutage: (release: string) => boolean
+  /** The main process of a release has exited, although nobody has stopped it. */
+  readonly onCrash?: (release: string) => void
   /** Null if nothing limits when the app may stop. */
   readonly stops: Pick<StopController, 'recover' | 'whenPermitted' | 'wait' | 'yieldsTurn'> | null
   /** Called after each step, to trigger a new rollout decision. */
@@ -230,9 +232,11 @@ export class CutoverExecutor {
   }
 
   #noteCrash(event: Event): void {
-    if (event.tag !== 'exited' || event.slot !== this.#state.routed) return
+    if (event.tag !== 'exited' || event.isPlanned) return
     const slot = this.#state.slots[event.slot]
-    if (slot?.status !== 'healthy' || event.isPlanned || event.loggedConnectionError) return
+    if (slot && slot.status !== 'ending') this.#deps.onCrash?.(slot.release)
+    if (event.slot !== this.#state.routed) return
+    if (slot?.status !== 'healthy' || event.loggedConnectionError) return
     if (event.fault === undefined || event.fault === 'slow-host')
       this.lastCrash = { release: slot.release, atMs: this.#deps.ports.clock.steadyMs() }
   }

@@ -9,7 +9,7 @@
  * Both run their steps on one queue, so no two steps overlap. All I/O is passed in, which lets
  * tests and the simulator run a node on a virtual clock.
  */
-import type { NodePace } from '../../core/records/node-pace.ts'
+import type { NodeFigures, NodePace } from '../../core/records/node-pace.ts'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { orNull, OtaError } from '../../core/base/errors.ts'
 import { Resource, inBackground } from '../../core/base/resource.ts'
@@ -125,6 +125,7 @@ export class Node extends Resource {
       checkRelease: (known) => this.#checkRelease(known),
       checkRestart: () => this.#controller.checkRestart(),
       mayPause: (release) => this.#controller.mayPause(release),
+      onCrash: (release) => this.#controller.analysis.impact.addCrash(release),
       retriesDuringOutage: (release) => this.#controller.analysis.retriesDuringOutage(release)
     }))
     const deps = { ...common, executor }
@@ -230,6 +231,10 @@ export class Node extends Resource {
     return this.#controller.analysis.pace
   }
 
+  get figures(): NodeFigures {
+    return this.#controller.analysis.figures
+  }
+
   get group(): NodeGroup | undefined {
     return this.#stops?.group
   }
@@ -269,6 +274,8 @@ export class Node extends Resource {
     const outage = await this.#faults.readOutage(faults, this.#services.findServiceError)
     const { measured } = this.#controller.analysis
     const diagnosis = this.#faults.diagnose(status, faults, measured)
+    const { shared } = diagnosis.diagnosis ?? {}
+    if (shared) this.#controller.analysis.impact.addOutage(shared.release)
     const shown = {
       ...withProbeFault(status, parts),
       faults: { ...faults, ...outage, ...diagnosis }

@@ -94,6 +94,7 @@ export function publishStatus(
       processes: context.processes?.shared,
       runningProcesses: context.processes?.running,
       pace: node.pace,
+      figures: node.figures,
       pause: await deployer.readPause(),
       checks: checksOf(
         localProcesses(deployer.furtherProcesses),

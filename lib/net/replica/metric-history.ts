@@ -241,7 +241,7 @@ export function reportedRates(
   }
 }
 
-function toCounts({ requests, errorRate, p50Ms, p95Ms }: AnalysisView['old']): VersionRates {
+export function toCounts({ requests, errorRate, p50Ms, p95Ms }: AnalysisView['old']): VersionRates {
   return {
     requests: Math.round(requests),
     errors: Math.round(requests * (errorRate ?? 0)),

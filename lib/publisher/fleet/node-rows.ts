@@ -131,6 +131,7 @@ function statusRow(
     ...(faults && { faults }),
     ...(isCurrent && presentOf(report)),
     ...(report.checks && { checks: report.checks }),
+    ...(report.figures && { figures: report.figures }),
     detail: detailWith(report.hasInvite === true ? 'still has its invite file' : ''),
     ...(report.hasInvite === true && { detailWithoutInvite: detailWith('') })
   }

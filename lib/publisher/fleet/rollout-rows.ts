@@ -1,6 +1,8 @@
 /** What each node does in a rollout, with its measurements, and their sum. */
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatAge } from '../../core/base/quantities.ts'
+import { HOUR } from '../../core/base/units.ts'
+import type { NodeImpact } from '../../core/records/node-pace.ts'
 import { describeMeasuredPause, measuredPause } from '../estimate/pauses.ts'
 import { describeAwaited } from './awaited-evidence.ts'
 import { absenceOf } from './node-rows.ts'
@@ -46,7 +48,7 @@ export function rolloutRows(rollout: Rollout): readonly RolloutRow[] {
       state,
       tone: tones[state],
       isNotable: tones[state] !== 'good' || own.length > 0 || isLeftOnIt,
-      figures: figuresOf(node, release),
+      figures: figuresOf(node, release, state),
       note: noteOf(node, state)
     }
   })
@@ -86,7 +88,7 @@ function stateOf(rollout: Rollout, node: NodeRow, isFailing: boolean): RowState 
 /** Whether the node serves the release, or its report shows that it has done so. */
 function hasRun(node: NodeRow, release: string): boolean {
   const isReturn = node.reason?.kind === 'rolled-back' || node.reason?.code === 'operator'
-  const isMeasured = node.rates?.release === release
+  const isMeasured = node.rates?.release === release || countedImpact(node, release) !== null
   return node.release === release || isMeasured || (isReturn && node.target === release)
 }
 
@@ -99,12 +101,26 @@ function noteOf(node: NodeRow, state: RowState): string {
   return isWaiting && reason?.audience === 'operator' ? reason.text : ''
 }
 
-function figuresOf({ rates }: NodeRow, release: string): RolloutRow['figures'] {
-  const versions = rates?.release === release ? [rates.old, rates.new] : []
+/** A node that has gone back shows what it has measured with the release, unless it fails now too. */
+function figuresOf(node: NodeRow, release: string, state: RowState): RolloutRow['figures'] {
+  const { rates, figures, pace, ageMs } = node
+  const isCurrent = node.lastState === undefined && node.unconfirmed !== true
+  const { recent = null, progress = null } = (isCurrent && figures) || {}
+  const now = recent && { ...recent, p95Ms: recent.p95Us && recent.p95Us / 1_000 }
+  const compared = rates?.release === release ? rates : null
+  const isOnIt = node.release === release
+  const versions =
+    compared !== null && (isOnIt || state !== 'failing')
+      ? [compared.old, (isOnIt && now) || compared.new]
+      : [now ?? []].flat()
   const latencies = versions.flatMap(({ p95Ms }) => (p95Ms ? Number(p95Ms.toPrecision(3)) : []))
+  const reading = pace?.timing?.rises?.name
+  const { value = null, sinceRiseMs = null } = progress ?? {}
   return [
     ...figure('errors', versions.filter(({ requests }) => requests > 0).map(errorPercent), '%'),
-    ...figure('p95', latencies, 'ms')
+    ...figure('p95', latencies, 'ms'),
+    ...(reading && value !== null ? [{ name: reading, text: count(value) }] : []),
+    ...(sinceRiseMs === null ? [] : [{ name: 'last rise', text: formatAge(sinceRiseMs + ageMs) }])
   ]
 }
 
@@ -118,23 +134,43 @@ function errorPercent({ errors, requests }: Pick<Rates, 'errors' | 'requests'>):
 
 const count = (value: number): string => value.toLocaleString('en-US')
 
+/** What the node has counted with the release; null if its counts are about another one. */
+function countedImpact({ figures }: NodeRow, release: string): NodeImpact | null {
+  return figures?.impact && release.startsWith(figures.impact.release) ? figures.impact : null
+}
+
 /** Null until a node has run the release. In a sample, it covers only the listed nodes. */
 export function impactOf({ nodes, release }: Rollout): Impact | null {
   const tried = nodes.filter((node) => hasRun(node, release))
   if (tried.length === 0) return null
-  const sum = (value: (node: NodeRow) => number): number =>
-    tried.reduce((total, node) => total + value(node), 0)
-  const counted = ({ rates }: NodeRow) => (rates?.release === release ? rates.new : null)
-  const requests = sum((node) => counted(node)?.requests ?? 0)
-  const failed = sum((node) => counted(node)?.errors ?? 0)
+  const counts = tried.map((node) => {
+    // Libraries and older nodes report only the requests of their last attempt.
+    const { requests = 0, errors = 0 } = node.rates?.release === release ? node.rates.new : {}
+    const own = { requests, failed: errors, unanswered: 0, crashes: 0, hadOutage: false }
+    const pausedMs = measuredPause([node], release)?.longestMs ?? 0
+    const paused = Math.round((pausedMs * (node.pace?.requestsPerHour ?? 0)) / HOUR)
+    return { ...own, ...countedImpact(node, release), paused }
+  })
+  const sum = (name: 'requests' | 'failed' | 'unanswered' | 'crashes' | 'paused'): number =>
+    counts.reduce((total, one) => total + one[name], 0)
+  const [requests, failed, unanswered] = [sum('requests'), sum('failed'), sum('unanswered')]
+  const [crashes, paused] = [sum('crashes'), sum('paused')]
   const wentBack = tried.filter((node) => node.release !== release).length
+  const hadOutage = counts.some((one) => one.hadOutage)
   const pause = measuredPause(nodes, release)
-  const share = failed === 0 ? '' : ` (${errorPercent({ errors: failed, requests })} %)`
-  const parts = [
-    `it ran on ${tried.length} of ${pluralize(nodes.length, 'node')}${wentBack > 0 ? `, and ${wentBack} went back` : ''}`,
-    requests > 0 && `${count(failed)} of ${count(requests)} requests failed${share}`,
-    pause !== null && describeMeasuredPause(pause)
+  const text = [
+    `it ran on ${tried.length} of ${pluralize(nodes.length, 'node')}`,
+    wentBack > 0 && `, and ${wentBack} went back`,
+    requests > 0 && `; ${count(failed)} of ${count(requests)} requests failed`,
+    failed > 0 && ` (${errorPercent({ errors: failed, requests })} %)`,
+    unanswered > 0 && `, and ${count(unanswered)} were delayed or unanswered`,
+    crashes > 0 && `; ${pluralize(crashes, 'crash', 'crashes')}`,
+    pause !== null && `; ${describeMeasuredPause(pause)}`,
+    paused > 0 && `, which affected about ${pluralize(paused, 'request')}`,
+    hadOutage && '; the previous version was affected too, as in an outage'
   ]
-  const text = parts.filter((part) => part !== false).join('; ')
-  return { nodes: tried.length, wentBack, requests, failed, text }
+    .filter(Boolean)
+    .join('')
+  const delayed = unanswered + paused
+  return { nodes: tried.length, wentBack, requests, failed, delayed, crashes, hadOutage, text }
 }

@@ -113,7 +113,7 @@ function symptomOf({ kind, figure }: Problem, { reason, faults }: NodeRow): stri
   if (finding !== undefined || faults?.finding !== undefined) return 'worse measurements'
   if (faults?.unexplained !== undefined) return 'a crash or an unhealthy app'
   if (kind !== 'failed') return null
-  return reason?.exitCode || reason?.signal ? 'crashes' : 'a failed upgrade'
+  return reason?.code === 'CRASH_LOOP' || reason?.exitCode ? 'crashes' : 'a failure'
 }
 
 /** What has not been checked on the nodes that run the release. */

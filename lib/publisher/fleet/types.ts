@@ -5,7 +5,7 @@
 import type { Outlook, Problem } from '../../core/problems/types.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import type { RunningProcesses } from '../../core/records/process-status.ts'
-import type { NodePace } from '../../core/records/node-pace.ts'
+import type { NodeFigures, NodePace } from '../../core/records/node-pace.ts'
 import type { NodePause } from '../../core/records/node-pause.ts'
 import type { Observation } from '../../core/records/observation.ts'
 import type { NodeGroup } from '../../core/records/node-group.ts'
@@ -64,6 +64,8 @@ export type NodeRow = {
   readonly processes?: RunningProcesses
   /** Its traffic, and what its analysis awaits. Absent for older nodes, or if the report is too old. */
   readonly pace?: NodePace
+  /** Its measurements, as of its last report. Absent for libraries and nodes before 0.35.0. */
+  readonly figures?: NodeFigures
   /** How long upgrades keep its clients waiting. Absent for older nodes, or if the report is too old. */
   readonly pause?: NodePause
   /** What it has last seen of its app. Present during a rollout or a fault, unless the node or the report is too old. */
@@ -187,6 +189,11 @@ export type Impact = {
   readonly wentBack: number
   readonly requests: number
   readonly failed: number
+  /** The requests that had no answer within five seconds, and an estimate of those in a handover's pause. */
+  readonly delayed: number
+  readonly crashes: number
+  /** Whether the previous version has failed too on any node. */
+  readonly hadOutage: boolean
   readonly text: string
 }
 

@@ -15,7 +15,7 @@ const seeds = [
     'needs a person: it waits for the operator'
   ],
   [89, 'a pause keeps the only node from its second attempt', 'needs a person: someone has paused'],
-  [134, 'a paused release was rolled back by an operator', 'or, to end the pause, run:']
+  [134, 'a paused release was rolled back by an operator', 'needs a person: someone has paused']
 ] as const
 
 for (const [seed, situation, words] of seeds) {
@@ -54,3 +54,29 @@ for (const [servers, isStaged] of [
     }
   })
 }
+
+test('status keeps the summary of a release that has crashed and was aborted', slow, async (t) => {
+  const { violation, trace } = await playWords(
+    {
+      ...drawIncidentWords(1),
+      servers: 1,
+      followers: 0,
+      rollout: 'default',
+      web: 'late-exit',
+      worker: 'none',
+      forMs: 0,
+      defectMs: 20 * SECOND,
+      migration: 'none',
+      hasShadows: false,
+      hasSlowQuery: false,
+      followsHints: false,
+      stepsFrom: 'handover',
+      actionsFrom: 'steps',
+      actions: [{ action: 'abort', afterMs: 10 * MINUTE }]
+    },
+    { logsScreens: true }
+  )
+  t.is(violation, null)
+  const last = trace.findLast((entry) => entry.includes('$ ota-publish status')) ?? ''
+  t.ok(/was aborted.*\n +summary +it ran on 1 of 1 node, and 1 went back.*2 crashes/.test(last), last)
+})

@@ -103,14 +103,17 @@ export class RolloutPrinter {
     const { channel, release, headline, serving, running, nodes } = rollout
     const tenth = Math.ceil((10 * running) / Math.max(1, nodes))
     const isUsual = headline.tone === 'busy' && rollout.delay === undefined
-    const isFirst = !this.#topics.has(`state ${channel}`)
+    const last = this.#topics.get(`state ${channel}`)?.logged
+    // A further attempt that fails is still part of the check which the log has announced.
+    const isRetry = ['failing', 'halting'].includes(headline.state) && last === `${release} retrying`
+    const state = isRetry ? last : `${release} ${isUsual ? tenth : headline.state}`
     const changes = [
-      this.#isNews(`state ${channel}`, `${release} ${isUsual ? tenth : headline.state}`, view.atMs),
+      this.#isNews(`state ${channel}`, state, view.atMs),
       this.#isNews(
         `serving ${channel}`,
         `${Math.floor((10 * serving.serving) / Math.max(1, serving.nodes))}`,
         view.atMs,
-        isFirst ? 0 : settledMs
+        last === undefined ? 0 : settledMs
       )
     ]
     const group = rowOptions(view).hasChannels ? `channel ${channel}: ` : ''
@@ -137,7 +140,9 @@ export class RolloutPrinter {
     const news = this.#newProblems(view)
     if (hadProblems && this.#problems.size === 0)
       return [['problem', 'no problems are reported any more']]
-    const isAdvised = isAdvisedBy.bind(null, view.rollouts)
+    // A warning can wait for the summary.
+    const isAdvised = (one: Problem): boolean =>
+      one.severity !== 'critical' || isAdvisedBy(view.rollouts, one)
     return styled(problemRows(news, { ...rowOptions(view), isAdvised }))
   }
 

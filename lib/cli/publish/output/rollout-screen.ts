@@ -148,13 +148,12 @@ function headlineRow({ headline }: RolloutSummary): Row {
 
 /** Such as `stage 1 of 3, about 3 min left`; empty unless the rollout advances as planned. */
 export function progressText(rollout: RolloutSummary): string {
-  const { stages, headline, delay } = rollout
-  const stage = stages.findIndex(({ state }) => state === 'current') + 1
-  const isAdvancing =
-    headline.tone === 'busy' && !delay && ['filling', 'baking'].includes(rollout.state)
-  const place =
-    isAdvancing && stage > 0 && stages.length > 1 && `stage ${stage} of ${stages.length}`
-  return [place, timeLeftText(rollout)].filter(Boolean).join(', ')
+  const { stages, headline, delay, state } = rollout
+  if (headline.tone !== 'busy' || delay !== undefined) return ''
+  const stage = stages.findIndex((one) => one.state === 'current') + 1
+  const hasPlace = (state === 'filling' || state === 'baking') && stage > 0 && stages.length > 1
+  const parts = [hasPlace && `stage ${stage} of ${stages.length}`, timeLeftText(rollout)]
+  return parts.filter(Boolean).join(', ')
 }
 
 function progressRows(rollout: RolloutSummary, { isLive, paint }: Layout): Row[] {
@@ -181,7 +180,7 @@ function progressBar(stages: readonly Stage[]): string {
 /** What has and has not been checked, and what the release has cost. */
 function resultRows(view: FleetView, rollout: RolloutSummary): Row[] {
   const { clauses, impact, state, headline } = rollout
-  const isEventless = headline.tone === 'busy' && impact?.failed === 0 && impact.wentBack === 0
+  const isEventless = headline.tone === 'busy' && impact !== undefined && !impact.hadOutage && impact.failed + impact.wentBack + impact.crashes === 0
   const notes = clauses.flatMap(({ kind, text }) => (kind === 'note' ? escapeText(text) : []))
   // After a halt, the checks that have passed would only hide the one that failed.
   const processes = state === 'halted' ? [] : (rollout.processes ?? [])

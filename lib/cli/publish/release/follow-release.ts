@@ -57,7 +57,7 @@ const REASONS_MS = 2 * SECOND
 const ROLLBACK_MS = 15 * SECOND
 /** Time for nodes to redial a seeder that has paused. */
 const CONNECT_MS = 15 * SECOND
-/** Time for the first status report, before nodes are listed from the census alone. */
+/** Time for the nodes' first reports, before those without one are listed as unknown. */
 const STATUS_MS = 3 * SECOND
 
 export interface FollowedRelease {
@@ -319,6 +319,7 @@ class ReleaseProgress {
   readonly #origin: ReleaseOrigin
   readonly #observer: RolloutObserver
   readonly #printer: RolloutPrinter
+  readonly #startedMs: number
   /** The last view, which the summary is made from. */
   #view: FleetView | null = null
   #digest = ''
@@ -337,6 +338,7 @@ class ReleaseProgress {
     this.#release = release
     this.#origin = origin
     this.#observer = observer
+    this.#startedMs = session.publisher.clock.steadyMs()
     this.#printer = new RolloutPrinter(context.out)
   }
 
@@ -355,7 +357,7 @@ class ReleaseProgress {
     const isConnecting =
       status.nodeRows.length === 0
         ? connectedForMs < CONNECT_MS
-        : connectedForMs < STATUS_MS && status.nodeRows.every(({ kind }) => kind === null)
+        : connectedForMs < STATUS_MS && status.nodeRows.some(({ kind, unconfirmed }) => kind === null || unconfirmed)
     // Until a node reports on this release, the status may show one with a shared number.
     const isOutdated = conflictingReleases(authority.trustState, status.release).length > 0
     if (
@@ -366,7 +368,8 @@ class ReleaseProgress {
       // A summary must not repeat a view from before the nodes fell silent.
       if (status.state === 'unknown')
         this.#view = { ...list, problems: [], rollouts: [status.progress] }
-      this.#context.out.progress('waiting for nodes', '')
+      if (publisher.clock.steadyMs() >= this.#startedMs + 2 * STATUS_MS || this.#context.out.isLive)
+        this.#context.out.progress('waiting for nodes', '')
     } else {
       const blocking = blockingRelease(authority.trustState, release, status)
       this.#printQueue(blocking)

@@ -3,6 +3,7 @@
  * the simulator supply those two, and roll back while the state is `regressed`.
  */
 import { cached, memoize } from '../../base/memoize.ts'
+import type { NodeImpact } from '../../records/node-pace.ts'
 import { nextAttempt, noAttempts } from '../../blame/attempts.ts'
 import { unmatchedRoute, type ScheduledJobs } from '../../records/measurement.ts'
 import {
@@ -80,6 +81,8 @@ export interface Canary extends Histories {
   /** Absent until the app has offered a reading. */
   readonly movements?: Movements
   readonly attempt: Attempt | null
+  /** For the node's status only. It names its release by the whole id. */
+  readonly impact?: NodeImpact
   /** The members whose `verify.peer` passed just before the upgrade to a release. */
   readonly testers?: { readonly release: string; readonly keys: readonly string[] }
 }

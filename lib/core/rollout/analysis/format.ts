@@ -94,6 +94,14 @@ export function canaryFormat(names: { attempt: string; id: string }): json.Forma
     id: [names.id, json.number],
     analysis: ['analysis', analysisFormat]
   })
+  const impactFormat = json.struct({
+    release: json.string,
+    requests: json.number,
+    failed: json.number,
+    unanswered: json.number,
+    crashes: json.number,
+    hadOutage: json.boolean
+  })
   return json.object<Canary>(
     {
       history: ['history', history(sampleFormat)],
@@ -102,6 +110,7 @@ export function canaryFormat(names: { attempt: string; id: string }): json.Forma
       kept: ['kept', json.optional(keptBaseline)],
       proven: ['proven', json.optional(keptBaseline)],
       movements: ['movements', json.optional(json.map(movementFormat))],
+      impact: ['impact', json.optional(impactFormat)],
       testers: [
         'testers',
         json.optional(json.struct({ release: json.string, keys: json.array(json.string) }))

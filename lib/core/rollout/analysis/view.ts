@@ -105,7 +105,7 @@ function lackOfData({ baseline }: Analysis): string {
   return isProbed ? 'too little traffic besides health checks' : 'too little traffic'
 }
 
-function ratesOf(sample: Sample): VersionRates {
+export function ratesOf(sample: Sample): VersionRates {
   const { requests, errors, metrics, routes } = sample
   const { latency } = routes.size === 0 ? sample : sumRoutes(routes.values())
   return {

@@ -44,7 +44,7 @@ import {
   type AnalysisSettings
 } from '../../../core/rollout/plan/analysis-settings.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
-import type { NodePace } from '../../../core/records/node-pace.ts'
+import type { NodeFigures, NodePace } from '../../../core/records/node-pace.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
 import { analysisView, describeQuestion } from '../../../core/rollout/analysis/view.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
@@ -79,6 +79,7 @@ import {
 } from './analysis-facts.ts'
 import { AnalysisStore } from './analysis-store.ts'
 import { followContact } from './contact.ts'
+import { ImpactCounter, recentRates } from './figures.ts'
 import { recordFinding } from './finding-record.ts'
 import { followBaselines } from './kept-baselines.ts'
 import { trafficPace } from './traffic-pace.ts'
@@ -120,6 +121,7 @@ interface AnalysisControllerDeps {
 
 /** Feeds measurements to the canary analysis and carries out its results. */
 export class AnalysisController {
+  readonly impact: ImpactCounter
   readonly #deps: AnalysisControllerDeps
   readonly #traffic: TrafficPort
   readonly #store: AnalysisStore
@@ -139,6 +141,8 @@ export class AnalysisController {
     this.#sampler = new TrafficSampler(ports.clock, this.#traffic, this.#store, () =>
       servingRelease(deps.executor.state)
     )
+    this.impact = new ImpactCounter(this.#store)
+    this.#sampler.onSamples = (samples) => this.impact.addRequests(samples)
     this.#turns = new TurnKeeper(deps)
     this.#verifier = new VerifyRunner(services.verifyCommand, deps.onChange)
     this.#peers =
@@ -213,6 +217,15 @@ export class AnalysisController {
     return { ...trafficPace(this.#store.canary, executor.state, trustState, nowMs), timing }
   }
 
+  get figures(): NodeFigures {
+    const { state } = this.#deps.executor
+    return {
+      recent: recentRates(this.#sampler.errors, servingRelease(state)),
+      progress: this.#peers?.progress(state.pointer?.release ?? '') ?? null,
+      impact: this.impact.value
+    }
+  }
+
   /** An alarm while the node keeps serving a release that regressed. */
   get codes(): readonly Code[] {
     const { attempt } = this.#store.canary
@@ -262,6 +275,7 @@ export class AnalysisController {
   /** Follows upgrades and rollbacks. Must run on the queue, before each rollout decision. */
   async reconcile(): Promise<void> {
     const { executor } = this.#deps
+    this.impact.follow(executor, this.#deps.isCompleted)
     if (!this.#isOpen || executor.state.op?.state === 'back') return
     await this.#updateBaseline()
     await followBaselines(this.#store, this.#deps, () => this.#readUnlessJudging())

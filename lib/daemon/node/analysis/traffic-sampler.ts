@@ -43,6 +43,8 @@ export class TrafficSampler {
   riseDetails = noRiseDetails
   /** False while the app has values on trial, which must not become the baseline. */
   isRecording = true
+  /** Gets the requests of each window, by release. */
+  onSamples: (samples: ReadonlyMap<string, Sample>) => void = noop
   readonly #clock: Clock
   readonly #traffic: TrafficPort
   readonly #store: Pick<AnalysisStore, 'canary'>
@@ -139,6 +141,7 @@ export class TrafficSampler {
     }
     if (this.isRecording)
       this.#store.canary = recordWindow(this.#store.canary, window, this.#clock.wallMs())
+    this.onSamples(samples)
     const span = { release: this.#running(), fromMs: this.#readMs, toMs: this.#readMs + durationMs }
     const left = this.riseDetails.release
     const lastOfLeft = left === span.release ? undefined : samples.get(left)

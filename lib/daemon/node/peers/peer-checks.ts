@@ -9,7 +9,7 @@ import { hasSucceeded, isWithdrawn } from '../../../core/evidence/reports/report
 import { progressOnlyAgeMs, type ProgressReply } from '../../../core/records/frames/peer-test.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
-import type { RisePace } from '../../../core/records/node-pace.ts'
+import type { NodeFigures, RisePace } from '../../../core/records/node-pace.ts'
 import { hasPassed } from '../../../core/rollout/analysis/analysis.ts'
 import {
   declarationOf,
@@ -140,6 +140,21 @@ export class PeerChecks {
   risePace(running: string): RisePace | null {
     const readings = declaredReadings(this.#declared.get(running) ?? null)
     return slowestRises(this.#withGaps(readings), this.#deps.store.canary, running)
+  }
+
+  /** Where the reading of `risePace` stands. */
+  progress(running: string): NodeFigures['progress'] {
+    const name = this.risePace(running)?.name
+    const reading = declaredReadings(this.#declared.get(running) ?? null).find((one) => one.name === name)
+    const movement = reading && this.#deps.store.canary.movements?.get(reading.name)
+    if (reading === undefined || movement === undefined) return null
+    const isGauge = reading.source === 'gauge'
+    const last = (isGauge ? movement.asGauge : movement.asCounter).list.at(-1)
+    const isShared = isGauge && reading.progress === true && movement.value >= 0
+    return {
+      value: isShared ? Math.min(Number.MAX_SAFE_INTEGER, Math.round(movement.value)) : null,
+      sinceRiseMs: last ? Math.max(0, Math.round(this.#deps.clock.wallMs() - last.atMs)) : null
+    }
   }
 
   close(): void {

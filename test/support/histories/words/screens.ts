@@ -19,7 +19,8 @@ import { withRouteAliases, withRouteNames } from '../../../../lib/net/gossip/sta
 import type { KnownStatus } from '../../../../lib/net/gossip/status/status-table.ts'
 import type { RolloutObserver } from '../../../../lib/publisher/fleet/rollout-observer.ts'
 import { takeSnapshot } from '../../../../lib/publisher/fleet/snapshot.ts'
-import { rolloutVerdict } from '../../../../lib/publisher/release/rollout-result.ts'
+import { rolloutVerdict, type RolloutVerdict } from '../../../../lib/publisher/release/rollout-result.ts'
+import type { FleetSnapshot } from '../../../../lib/publisher/fleet/types.ts'
 import { MemoryDisk } from '../../core/memory-disk.ts'
 import { observerOf } from '../publisher.ts'
 import type { Server } from '../server.ts'
@@ -39,6 +40,8 @@ export class Screens {
   readonly #world: ScreenWorld
   readonly #reports = new Map<Server, { readonly report: StatusReport; readonly atMs: number }>()
   #observer: RolloutObserver | null = null
+  /** What the publisher's commands have rendered in the last `read`, and the result of `--wait`. */
+  last: { readonly fleet: FleetSnapshot; readonly verdict: RolloutVerdict | null } | null = null
 
   constructor(world: ScreenWorld) {
     this.#world = world
@@ -72,7 +75,7 @@ export class Screens {
     const node = server.node!
     const [status, why] = [await node.status(), await node.why(null)]
     const own = buildFleetReport({ status, why, name: server.name, failures: [] })
-    const sent = { ...own, pace: node.pace, group: node.group, sharesFailures: isPrivate }
+    const sent = { ...own, pace: node.pace, figures: node.figures, group: node.group, sharesFailures: isPrivate }
     const report = transmit(isPrivate ? withRouteAliases(sent, server.key!, String) : sent)
     this.#reports.set(server, { report, atMs: network.nowMs })
     const fleet = { trustState: authority.trustState, pool, nowMs: clock.wallMs() }
@@ -124,6 +127,7 @@ export class Screens {
     const { problems } = fleet
     const [row] = rows
     const verdict = rolloutVerdict(row!.release, row, observer.outcomeOf(row!.release))
+    this.last = { fleet, verdict }
     const waiting = [
       ...fleetLines(fleet, plainLayout, () => approvalRows(plainOutput, row!)),
       ...(verdict === null ? [] : [verdict.message])

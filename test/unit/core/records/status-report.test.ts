@@ -108,6 +108,7 @@ const samples = {
     }),
     omitted: 0
   },
+  figures: { recent: { requests: 9, errors: 1, p95Us: null }, progress: null, impact: null },
   checks: [{ name: 'web', checks: ['requests'] }],
   pause: { stopsFirst: true, expectedMs: 1, last: null },
   'faults.missingCopy': { cause: 'slow' }
