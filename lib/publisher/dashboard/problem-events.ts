@@ -1,6 +1,8 @@
 import { pluralize } from '../../core/base/format-text.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { problemId, type Problem } from '../../core/problems/types.ts'
+import { countServing } from '../fleet/node-rows.ts'
+import { countedNodes, sampleScale } from '../fleet/rollout-state.ts'
 import type { FleetSnapshot } from '../fleet/types.ts'
 import { listed, type FleetEvent } from './events.ts'
 import { distinctProblems } from './page/wording.ts'
@@ -76,6 +78,7 @@ function eventOf(fleet: FleetSnapshot, event: string, text: string): FleetEvent 
   const id = `${event}/${network}/${Math.floor(atMs)}`
   const outlooks = fleet.rollouts.flatMap((rollout) => rollout.outlook ?? [])
   const outlook = outlooks.find(({ needsPerson }) => needsPerson) ?? outlooks[0]
-  const fields = { ...(outlook && { outlook }), ...listed(problems) }
+  const serving = countServing(countedNodes(fleet.nodes), sampleScale(fleet))
+  const fields = { serving, ...(outlook && { outlook }), ...listed(problems) }
   return { id, event, atMs, network, text: `${name ?? network}: ${text}`, ...fields }
 }

@@ -94,17 +94,20 @@ function teamsMessage(event: FleetEvent): object {
 
 /** The event as one line, so that a label or a node's name cannot start a heading or list. */
 function chatText(
-  { text, summary = text, problems = [], outlook }: FleetEvent,
+  { text, release, summary = text, problems = [], outlook, serving, headline, impact }: FleetEvent,
   escape: (char: string) => string
 ): string {
   const distinct = distinctProblems(problems)
-  const told = describeProblems(distinct)
+  const told = describeProblems(distinct, outlook?.needsPerson === true ? release : undefined)
   const shown = distinct.slice(0, problemsInChatMax)
   const critical = shown.filter(({ severity }) => severity === 'critical').length
   const line = [
     plainText(text),
+    ...(serving ? [serving.text] : []),
+    ...(headline?.reason && outlook ? [plainText(headline.text)] : []),
     ...told.toSpliced(critical, 0, ...(outlook ? [describeOutlook(outlook)] : [])),
-    ...(summary === text || outlook ? [] : [plainText(summary)])
+    ...(summary === text || outlook ? [] : [plainText(headline?.text ?? summary)]),
+    ...(impact ? [impact.text] : [])
   ].join('. ')
   let escaped = ''
   for (const char of line) {
@@ -127,8 +130,11 @@ function describeOutlook({ text, remedies: [first] }: Outlook): string {
   return plainText(text) + (first ? `; ${plainText(first.purpose)}: ${first.command}` : '')
 }
 
-/** Commands stay as they are, so that they can be copied. No part of them comes from a node. */
-function describeProblems(problems: NonNullable<FleetEvent['problems']>): readonly string[] {
+/** Commands stay as they are, so that they can be copied. No part of them comes from a node. The outlook has the one for the `advised` release. */
+function describeProblems(
+  problems: NonNullable<FleetEvent['problems']>,
+  advised?: string
+): readonly string[] {
   const lines = problems.slice(0, problemsInChatMax).map((problem) => {
     const {
       node,
@@ -136,7 +142,10 @@ function describeProblems(problems: NonNullable<FleetEvent['problems']>): readon
       text,
       remedies: [remedy]
     } = problem
-    const advice = remedy === undefined ? '' : `; ${plainText(remedy.purpose)}: ${remedy.command}`
+    const advice =
+      remedy === undefined || problem.release === advised
+        ? ''
+        : `; ${plainText(remedy.purpose)}: ${remedy.command}`
     return (
       plainText(`${node === null ? '' : `${serviceName(node.name, channel, false)}: `}${text}`) +
       advice

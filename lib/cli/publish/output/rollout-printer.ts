@@ -105,7 +105,8 @@ export class RolloutPrinter {
     const isUsual = headline.tone === 'busy' && rollout.delay === undefined
     const last = this.#topics.get(`state ${channel}`)?.logged
     // A further attempt that fails is still part of the check which the log has announced.
-    const isRetry = ['failing', 'halting'].includes(headline.state) && last === `${release} retrying`
+    const isRetry =
+      ['failing', 'halting'].includes(headline.state) && last === `${release} retrying`
     const state = isRetry ? last : `${release} ${isUsual ? tenth : headline.state}`
     const changes = [
       this.#isNews(`state ${channel}`, state, view.atMs),

@@ -180,7 +180,11 @@ function progressBar(stages: readonly Stage[]): string {
 /** What has and has not been checked, and what the release has cost. */
 function resultRows(view: FleetView, rollout: RolloutSummary): Row[] {
   const { clauses, impact, state, headline } = rollout
-  const isEventless = headline.tone === 'busy' && impact !== undefined && !impact.hadOutage && impact.failed + impact.wentBack + impact.crashes === 0
+  const isEventless =
+    headline.tone === 'busy' &&
+    impact !== undefined &&
+    !impact.hadOutage &&
+    impact.failed + impact.wentBack + impact.crashes === 0
   const notes = clauses.flatMap(({ kind, text }) => (kind === 'note' ? escapeText(text) : []))
   // After a halt, the checks that have passed would only hide the one that failed.
   const processes = state === 'halted' ? [] : (rollout.processes ?? [])

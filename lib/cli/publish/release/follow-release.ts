@@ -357,7 +357,8 @@ class ReleaseProgress {
     const isConnecting =
       status.nodeRows.length === 0
         ? connectedForMs < CONNECT_MS
-        : connectedForMs < STATUS_MS && status.nodeRows.some(({ kind, unconfirmed }) => kind === null || unconfirmed)
+        : connectedForMs < STATUS_MS &&
+          status.nodeRows.some(({ kind, unconfirmed }) => kind === null || unconfirmed)
     // Until a node reports on this release, the status may show one with a shared number.
     const isOutdated = conflictingReleases(authority.trustState, status.release).length > 0
     if (

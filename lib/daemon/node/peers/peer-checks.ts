@@ -145,7 +145,9 @@ export class PeerChecks {
   /** Where the reading of `risePace` stands. */
   progress(running: string): NodeFigures['progress'] {
     const name = this.risePace(running)?.name
-    const reading = declaredReadings(this.#declared.get(running) ?? null).find((one) => one.name === name)
+    const reading = declaredReadings(this.#declared.get(running) ?? null).find(
+      (one) => one.name === name
+    )
     const movement = reading && this.#deps.store.canary.movements?.get(reading.name)
     if (reading === undefined || movement === undefined) return null
     const isGauge = reading.source === 'gauge'

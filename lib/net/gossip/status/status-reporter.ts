@@ -136,7 +136,12 @@ export class StatusReporter {
   async report(): Promise<boolean> {
     const report = await this.#source.read()
     // These differ at every reading, and are no news by themselves.
-    const body = encodeStatusReport({ ...report, pace: undefined, observation: undefined, figures: undefined })
+    const body = encodeStatusReport({
+      ...report,
+      pace: undefined,
+      observation: undefined,
+      figures: undefined
+    })
     const isChanged = this.#body === null || !equal(body, this.#body)
     if (this.#isClosed || !(isChanged || this.#isDue)) return false
     this.#isDue = false

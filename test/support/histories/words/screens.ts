@@ -19,7 +19,10 @@ import { withRouteAliases, withRouteNames } from '../../../../lib/net/gossip/sta
 import type { KnownStatus } from '../../../../lib/net/gossip/status/status-table.ts'
 import type { RolloutObserver } from '../../../../lib/publisher/fleet/rollout-observer.ts'
 import { takeSnapshot } from '../../../../lib/publisher/fleet/snapshot.ts'
-import { rolloutVerdict, type RolloutVerdict } from '../../../../lib/publisher/release/rollout-result.ts'
+import {
+  rolloutVerdict,
+  type RolloutVerdict
+} from '../../../../lib/publisher/release/rollout-result.ts'
 import type { FleetSnapshot } from '../../../../lib/publisher/fleet/types.ts'
 import { MemoryDisk } from '../../core/memory-disk.ts'
 import { observerOf } from '../publisher.ts'
@@ -75,7 +78,13 @@ export class Screens {
     const node = server.node!
     const [status, why] = [await node.status(), await node.why(null)]
     const own = buildFleetReport({ status, why, name: server.name, failures: [] })
-    const sent = { ...own, pace: node.pace, figures: node.figures, group: node.group, sharesFailures: isPrivate }
+    const sent = {
+      ...own,
+      pace: node.pace,
+      figures: node.figures,
+      group: node.group,
+      sharesFailures: isPrivate
+    }
     const report = transmit(isPrivate ? withRouteAliases(sent, server.key!, String) : sent)
     this.#reports.set(server, { report, atMs: network.nowMs })
     const fleet = { trustState: authority.trustState, pool, nowMs: clock.wallMs() }

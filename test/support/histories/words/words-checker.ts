@@ -124,7 +124,8 @@ export class WordsChecker {
     const { network, isDown, checker } = this.#world
     if (this.#isBlamed) return
     const isNamed = screen.lines.some(
-      (line) => saysOutage.test(line) && !conditionalOutage.test(line) && !line.startsWith('summary')
+      (line) =>
+        saysOutage.test(line) && !conditionalOutage.test(line) && !line.startsWith('summary')
     )
     for (const node of nodes) {
       const { bothHitMs } = this.truthOf(node)

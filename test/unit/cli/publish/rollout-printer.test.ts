@@ -130,7 +130,16 @@ test('the summary ends with the result, its figures and one command, in lines of
       state: 'halted',
       problems: [long],
       outlook: { ...outlookOf('failed', '2.0.0 needs a person: it failed on web'), remedies },
-      impact: { nodes: 1, wentBack: 1, requests: 200, failed: 50, delayed: 0, crashes: 0, hadOutage: false, text }
+      impact: {
+        nodes: 1,
+        wentBack: 1,
+        requests: 200,
+        failed: 50,
+        delayed: 0,
+        crashes: 0,
+        hadOutage: false,
+        text
+      }
     })
   )
   t.is(lines[0], 'nodes    1 of 1 serving: 1 running')

@@ -9,7 +9,14 @@ import type { NodeRow } from '../../../../lib/publisher/fleet/types.ts'
 import { openTerminal } from '../../../support/cli/terminal-emulator.ts'
 import { makeFleet, makeProblem, makeRow } from '../../../support/publisher/dashboard/samples.ts'
 
-const flags = { program: 'p', json: false, long: false, quiet: false, verbose: false, progress: true }
+const flags = {
+  program: 'p',
+  json: false,
+  long: false,
+  quiet: false,
+  verbose: false,
+  progress: true
+}
 const noFigures = { recent: null, progress: null, impact: null }
 const recent = { requests: 1_000, errors: 1, p95Us: 40_000 }
 const rates = {
@@ -71,7 +78,14 @@ test('nodes that do not serve come first in the view, and show no old figures', 
 })
 
 test('the summary adds up all attempts, and falls back to the rates of an older node', (t) => {
-  const impact = { release: 'two', requests: 700, failed: 1, unanswered: 4, crashes: 2, hadOutage: false }
+  const impact = {
+    release: 'two',
+    requests: 700,
+    failed: 1,
+    unanswered: 4,
+    crashes: 2,
+    hadOutage: false
+  }
   const nodes = [
     makeRow('older', { rates }),
     makeRow('newer', {
@@ -101,7 +115,10 @@ test('at any size, redraws keep what was above, and leave only the summary', asy
         printer.show({ ...viewOf(size, canaries), problems }, () => [])
         const screen = await read()
         const isWhole = screen[0] === 'publish? [y/N] y' && screen.length <= 24
-        t.ok(isWhole && screen[1]!.startsWith(`nodes    ${size} of ${size} serving`), screen.join('\n'))
+        t.ok(
+          isWhole && screen[1]!.startsWith(`nodes    ${size} of ${size} serving`),
+          screen.join('\n')
+        )
       }
       printer.end(viewOf(size, 0))
       const left = (await read()).filter((line) => /^(nodes|PROBLEM|publish)|█|░/.test(line))

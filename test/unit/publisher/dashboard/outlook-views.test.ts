@@ -58,7 +58,9 @@ test('the cause of a halt is told once', (t) => {
   const chat = JSON.parse(webhookBody('slack', event)).text as string
   t.is(times(chat, 'THE CAUSE'), 1)
   t.ok(
-    /: halted\. 2\.0\.0 needs a person: .*; to publish a fix: ota-publish release DIR/.test(chat)
+    /: halted\. 1 of 1 node serving\. 2\.0\.0 needs a person: .*; to publish a fix: ota-publish release DIR/.test(
+      chat
+    )
   )
 })
 
@@ -80,4 +82,17 @@ test('an operator without keys is not given an alternative in place of the recom
   const unhold = remedy('to let it install it', { kind: 'node-unhold' })
   t.alike(commands(abort, unhold), ['ota-node why'])
   t.alike(commands(unhold, abort), ['ota-node unhold'])
+})
+
+test('the webhook tells of a brake, and of no stall that ends by itself', (t) => {
+  const eventsOf = (state: string, outlook: Outlook) => {
+    const fleet = makeFleet(state)
+    return currentEvents({ ...fleet, rollouts: [{ ...fleet.rollouts[0]!, outlook }] }, fleet)
+  }
+  const text = '2.0.0 needs a person: ben has blocked it: "it loses writes"'
+  const [braked] = eventsOf('hold', { ...needed, cause: 'brake', text })
+  const chat = JSON.parse(webhookBody('slack', braked!)).text as string
+  t.ok(chat.includes(`: blocked. 1 of 1 node serving. ${text}; `), chat)
+  const waiting = { ...needed, needsPerson: false, cause: 'outage', remedies: [] } as const
+  t.alike([eventsOf('stalled', waiting).length, eventsOf('stalled', needed).length], [0, 1])
 })

@@ -59,7 +59,7 @@ test('the webhook announces a lasting problem once, and again after it has ended
   t.alike([first?.event, first?.problems, rest], ['problems', [problem], []])
   t.is(
     (JSON.parse(webhookBody('slack', first!)) as { text: string }).text,
-    'shop: 1 problem. web: 25.0 % of requests fail on 2.0.0; to stop 2.0.0: ota-publish abort two'
+    'shop: 1 problem. 1 of 1 node serving. web: 25.0 % of requests fail on 2.0.0; to stop 2.0.0: ota-publish abort two'
   )
   t.alike(
     during(200).map(({ event }) => event),
