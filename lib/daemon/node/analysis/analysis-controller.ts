@@ -79,10 +79,9 @@ import {
 } from './analysis-facts.ts'
 import { AnalysisStore } from './analysis-store.ts'
 import { followContact } from './contact.ts'
-import { ImpactCounter, recentRates } from './figures.ts'
+import { ImpactCounter, nodePace, recentRates } from './figures.ts'
 import { recordFinding } from './finding-record.ts'
 import { followBaselines } from './kept-baselines.ts'
-import { trafficPace } from './traffic-pace.ts'
 import { noTraffic, TrafficSampler } from './traffic-sampler.ts'
 import { TrialAnalyser } from './trial-analyser.ts'
 import { TurnKeeper } from './turn-keeper.ts'
@@ -202,28 +201,15 @@ export class AnalysisController {
   }
 
   get pace(): NodePace {
-    const { executor, ports } = this.#deps
-    const { ownUpgrade } = executor.persisted
-    const running = executor.state.pointer?.release ?? ''
-    const sinceMs = ownUpgrade?.release === running ? ownUpgrade.startedMs : null
-    const timing = {
-      runningMs: sinceMs && Math.max(0, Math.round(ports.clock.wallMs() - sinceMs)),
-      handoverMs: executor.handoverMs,
-      readingGapMs: null,
-      rises: this.#peers?.risePace(running) ?? null
-    }
-    const { trustState } = this.#deps.services.authority
-    const nowMs = ports.clock.wallMs()
-    return { ...trafficPace(this.#store.canary, executor.state, trustState, nowMs), timing }
+    const { executor, ports, services } = this.#deps
+    const now = { trustState: services.authority.trustState, nowMs: ports.clock.wallMs() }
+    return nodePace(this.#store.canary, executor, this.#peers, now)
   }
 
   get figures(): NodeFigures {
-    const { state } = this.#deps.executor
-    return {
-      recent: recentRates(this.#sampler.errors, servingRelease(state)),
-      progress: this.#peers?.progress(state.pointer?.release ?? '') ?? null,
-      impact: this.impact.value
-    }
+    const serving = servingRelease(this.#deps.executor.state)
+    const [impact, progress] = [this.impact.value, this.#peers?.progress(serving) ?? null]
+    return { recent: recentRates(this.#sampler.errors, serving), progress, impact }
   }
 
   /** An alarm while the node keeps serving a release that regressed. */

@@ -1,16 +1,27 @@
-/** Collects the figures that a node reports for people to read. No decision depends on them. */
+/** Collects what a node reports for people to read: its traffic, what its analysis awaits, and its figures. */
+import { HOUR, SECOND } from '../../../core/base/units.ts'
+import type { CutoverState } from '../../../core/cutover/state.ts'
+import { planRules } from '../../../core/evidence/modes.ts'
+import type { Canary } from '../../../core/rollout/analysis/driver.ts'
+import { awaitedEvidence, recentRequestRate } from '../../../core/rollout/analysis/progress.ts'
+import { analysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
+import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { fromZ32 } from '../../../core/trust/z32.ts'
 import { isRestartOp } from '../../../core/cutover/edges/operation.ts'
 import { countsOf, type ErrorWatch } from '../../../core/problems/error-rise.ts'
 import {
   impactIdLength,
   type NodeFigures,
-  type NodeImpact
+  type NodeImpact,
+  type NodePace
 } from '../../../core/records/node-pace.ts'
 import { hasPassed } from '../../../core/rollout/analysis/analysis.ts'
 import { addSamples, emptySample, type Sample } from '../../../core/rollout/analysis/sample.ts'
 import { ratesOf } from '../../../core/rollout/analysis/view.ts'
 import { toCounts } from '../../../net/replica/metric-history.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
+import type { PeerChecks } from '../peers/peer-checks.ts'
 import type { AnalysisStore } from './analysis-store.ts'
 
 /** Counts what happens with the last release that the node has upgraded to, over all its attempts. */
@@ -83,4 +94,38 @@ export function recentRates({ windows }: ErrorWatch, serving: string): NodeFigur
     ratesOf(own.reduce((sum, { sample }) => addSamples(sum, sample), emptySample))
   )
   return { requests, errors, p95Us }
+}
+
+export function nodePace(
+  canary: Canary,
+  { state, persisted: { ownUpgrade }, handoverMs }: CutoverExecutor,
+  peers: PeerChecks | undefined,
+  { trustState, nowMs }: { readonly trustState: TrustState; readonly nowMs: number }
+): NodePace {
+  const running = state.pointer?.release ?? ''
+  const sinceMs = ownUpgrade?.release === running ? ownUpgrade.startedMs : null
+  const runningMs = sinceMs && Math.max(0, Math.round(nowMs - sinceMs))
+  const rises = peers?.risePace(running) ?? null
+  const timing = { runningMs, handoverMs, readingGapMs: null, rises }
+  return { ...trafficPace(canary, state, trustState, nowMs), timing }
+}
+
+function trafficPace(
+  { attempt, history }: Canary,
+  { op, pointer }: CutoverState,
+  trustState: TrustState,
+  nowMs: number
+): NodePace {
+  const rate = recentRequestRate(history, nowMs)
+  const requestsPerHour = Math.round((rate * HOUR) / SECOND)
+  if (op?.state === 'migrated' || op?.state === 'shadow')
+    return { requestsPerHour, awaits: { kind: 'shadow', requests: 0, needed: 0, leftMs: null } }
+  const isRunning = attempt !== null && attempt.release === pointer?.release
+  const policy = isRunning && findStoredRelease(trustState, fromZ32(attempt.release))?.body.policy
+  if (!policy) return { requestsPerHour, awaits: null }
+  const awaits = awaitedEvidence(attempt.analysis, analysisSettings(policy), rate)
+  // A hotfix or a rollback does not wait for traffic.
+  const isSkipped =
+    planRules(policy).isImmediate && ['requests', 'time', 'warm-up'].includes(awaits?.kind ?? '')
+  return { requestsPerHour, awaits: isSkipped ? null : awaits }
 }

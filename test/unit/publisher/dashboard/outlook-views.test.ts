@@ -84,11 +84,12 @@ test('an operator without keys is not given an alternative in place of the recom
   t.alike(commands(unhold, abort), ['ota-node unhold'])
 })
 
+const eventsOf = (state: string, outlook: Outlook) => {
+  const fleet = makeFleet(state)
+  return currentEvents({ ...fleet, rollouts: [{ ...fleet.rollouts[0]!, outlook }] }, fleet)
+}
+
 test('the webhook tells of a brake, and of no stall that ends by itself', (t) => {
-  const eventsOf = (state: string, outlook: Outlook) => {
-    const fleet = makeFleet(state)
-    return currentEvents({ ...fleet, rollouts: [{ ...fleet.rollouts[0]!, outlook }] }, fleet)
-  }
   const text = '2.0.0 needs a person: ben has blocked it: "it loses writes"'
   const [braked] = eventsOf('hold', { ...needed, cause: 'brake', text })
   const chat = JSON.parse(webhookBody('slack', braked!)).text as string
