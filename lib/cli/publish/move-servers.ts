@@ -1,7 +1,7 @@
 /** The first half of `revoke --move-to`: gives the servers of an invite a slot in another. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { attempt, isOtaError, orNull, OtaError } from '../../core/base/errors.ts'
-import { countServers } from '../../core/problems/name-nodes.ts'
+import { countServers } from '../../core/problems/wording.ts'
 import { escapeText, listFirst, pluralize } from '../../core/base/format-text.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { inviteChannelsOf } from '../../core/records/authority/key-record.ts'

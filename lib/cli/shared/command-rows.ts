@@ -1,8 +1,7 @@
 /** The rows of `why`: each outlook and problem with all its commands. Other views show only the recommended one. */
 import { escapeText, formatTable } from '../../core/base/format-text.ts'
-import { shownName } from '../../core/problems/name-nodes.ts'
-import type { Remedy } from '../../core/problems/remedy.ts'
-import type { Outlook, Problem } from '../../core/problems/types.ts'
+import { shownName } from '../../core/problems/wording.ts'
+import type { Outlook, Problem, Remedy } from '../../core/problems/problem.ts'
 import { withNodeName, type KnownNodes } from '../../publisher/dashboard/page/wording.ts'
 
 interface Explained {

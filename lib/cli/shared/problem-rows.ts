@@ -1,13 +1,12 @@
 /** The rows for problems and outlooks, each with its recommended command. `why` lists the other commands. */
 import { escapeText, formatTable, pluralize } from '../../core/base/format-text.ts'
-import { isOtherChannel, serviceName } from '../../core/problems/name-nodes.ts'
+import { isOtherChannel, serviceName, shownName } from '../../core/problems/wording.ts'
 import {
   distinctProblems,
   withNodeName,
   type KnownNodes
 } from '../../publisher/dashboard/page/wording.ts'
-import type { Remedy } from '../../core/problems/remedy.ts'
-import type { Outlook, Problem } from '../../core/problems/types.ts'
+import type { Outlook, Problem, Remedy } from '../../core/problems/problem.ts'
 
 /** A row without a label has the command for the row before it. */
 type Row = readonly [label: string, text: string]
@@ -72,7 +71,8 @@ export function problemRows(all: readonly Problem[], options: RowOptions = {}): 
   const commands = shown.map((one) => (isAdvised?.(one) ? undefined : one.remedies[0]))
   const rows = shown.flatMap(({ severity, channel, node, text }, index): Row[] => {
     const group = namesChannels && channel !== null ? `channel ${channel}: ` : ''
-    const named = node ? `${serviceName(node.name, channel, namesChannels)}: ` : group
+    const name = node && shownName(node, options.fleet?.nodes ?? [])
+    const named = name === null ? group : `${serviceName(name, channel, namesChannels)}: `
     const isRepeated =
       commands[index]?.command === commands[index + 1]?.command &&
       shown[index + 1]?.severity === severity

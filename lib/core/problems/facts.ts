@@ -12,7 +12,7 @@ import type { TrustState } from '../trust/state/trust-state.ts'
 import { isRollbackRelease } from '../rollout/plan/rollback-release.ts'
 import type { ProcessChecks } from '../records/process-checks.ts'
 import type { NodeGroup } from '../records/node-group.ts'
-import type { ChangeFacts, NodeVariables } from './variable-changes.ts'
+import type { Verdict } from '../variables/verdict.ts'
 
 /** How long a node may take to start its app or to catch up, before that is a problem. */
 export const graceMs = 90 * SECOND
@@ -54,6 +54,17 @@ export function blamesTarget({
   return state === 'failed' && reason?.kind !== 'host-fault' && !faults?.diagnosis?.isUnblamed
 }
 
+/** Whether the node's app is down or fails more requests than usual, and nothing says that this is over. */
+export function isFailing(node: NodeFacts): boolean {
+  const { state, faults } = node
+  if (mayBeOver(node)) return false
+  return state === 'down' || state === 'unhealthy' || faults?.errors !== undefined
+}
+
+export function isUpgrading({ state }: NodeFacts): boolean {
+  return state === 'downloading' || state === 'upgrading'
+}
+
 /** Whether the node keeps the release despite a finding, and asks the signers about it. */
 export function asksAbout(node: NodeFacts, release: string): boolean {
   const isLeaving = node.state === 'rolling-back'
@@ -86,6 +97,8 @@ interface ReleaseFacts {
   readonly hasSelector: boolean
   /** The stages of its plan; 0 if it goes node by node. */
   readonly stages?: number
+  /** The last stage that needs an approval; 0 if none does. */
+  readonly approvedStage?: number
   readonly isAborted?: boolean
   readonly isPaused?: boolean
   readonly isWidened?: boolean
@@ -107,6 +120,7 @@ export function releaseFacts(trustState: TrustState, channel: string): readonly 
       issuedMs: body.head.issuedMs,
       hasSelector: body.policy.targeting.selector !== '',
       stages: planRules(body.policy).hasStages ? body.policy.plan.stages.length : 0,
+      approvedStage: body.policy.plan.stages.findLastIndex(({ approve }) => approve > 0) + 1,
       isAborted: aborted.length > 0,
       isPaused: paused.length > 0,
       isWidened: widenedTo(trustState, id) !== null,
@@ -116,8 +130,23 @@ export function releaseFacts(trustState: TrustState, channel: string): readonly 
   })
 }
 
+/** A change of the channel's variables. */
+export interface ChangeFacts {
+  /** The first eight bytes of its id, in hex. */
+  readonly ref: string
+  readonly names: readonly string[]
+  /** When it was signed, and the time since. */
+  readonly issuedMs: number
+  readonly ageMs: number
+  readonly verdict: Verdict | null
+}
+
+/** As a node reports them: the state, and the newest changes that its app has worked with. */
+export type NodeVariables = { readonly state: string; readonly changes: readonly string[] }
+
 export interface ChannelFacts {
   readonly channel: string
+  readonly nowMs?: number | undefined
   /** Newest first. */
   readonly releases: readonly ReleaseFacts[]
   /** The open rollout, or else the newest. */
@@ -125,6 +154,8 @@ export interface ChannelFacts {
     readonly release: string
     readonly outcome: 'aborted' | 'halted' | 'completed' | 'rejected' | null
     readonly stage?: number
+    /** The nodes that have passed the release. */
+    readonly passes?: number
     /** Whether every node's turn has come, so that nothing is left to widen. */
     readonly admitsEveryNode?: boolean
     /** The keys of the canaries that have failed once and get another attempt. */
@@ -142,10 +173,26 @@ export interface ChannelFacts {
   readonly names?: ReadonlyMap<string, string>
 }
 
+/** Empty for a release that is not known. */
+export function factsOf({ releases }: ChannelFacts, release: string | null | undefined) {
+  const none: Partial<ReleaseFacts> = {}
+  return releases.find((one) => one.release === release) ?? none
+}
+
+/** Undefined unless `release` is that of the channel's rollout, and null while that is open. */
+export function outcomeOf({ rollout }: ChannelFacts, release: string | null) {
+  return rollout?.release === release ? rollout.outcome : undefined
+}
+
+/** During a rollback, a node's `release` is already the previous one, while its target still serves. */
+export function servingRelease({ state, release, target }: NodeFacts): string | null {
+  return state === 'rolling-back' ? (target ?? release) : release
+}
+
 /** Whether the rollout has been halted, or some node holds the release responsible for its failure. */
-export function isBlamedOn({ rollout, nodes }: ChannelFacts, release: string): boolean {
-  if (rollout?.release === release && rollout.outcome === 'halted') return true
-  return nodes.some((node) => node.target === release && blamesTarget(node))
+export function isBlamedOn(channel: ChannelFacts, release: string): boolean {
+  if (outcomeOf(channel, release) === 'halted') return true
+  return channel.nodes.some((node) => node.target === release && blamesTarget(node))
 }
 
 export interface TrustFacts {
@@ -167,3 +214,30 @@ export interface FleetFacts {
   /** Whether the list is read on its only node, which changes the commands. */
   readonly isLocal?: boolean
 }
+
+interface WithFaults {
+  readonly faults?: NodeFaults | undefined
+  readonly observation?: Observation | undefined
+}
+
+/** Whether the node's app works now, whatever its other faults say of the last minutes. */
+export function worksAgain({ faults }: WithFaults): boolean {
+  return faults?.diagnosis?.worksAgain === true
+}
+
+/** Whether the node's faults are about the past, or may be. */
+export function mayBeOver(node: WithFaults): boolean {
+  const { result } = node.observation ?? {}
+  // Requests show the end of an outage at once, and a comparison of error output up to two minutes later.
+  const haveRequestsRecovered = node.faults?.errors !== undefined && result === 'works'
+  return worksAgain(node) || haveRequestsRecovered || result === 'unconfirmed'
+}
+
+/** Whether a rollback has failed without blame on the release, and the app has worked since. */
+export function hasRecovered(node: WithFaults): boolean {
+  // Requests succeed long before the analysis has compared the app again.
+  const works = worksAgain(node) || node.observation?.result === 'works'
+  return works && node.faults?.diagnosis?.isUnblamed === true
+}
+
+export const recoveredText = 'the app works again after an attempt to roll back'

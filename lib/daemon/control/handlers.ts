@@ -2,7 +2,7 @@ import { OtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { ControlApi } from '../../net/control/api.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
-import { nameNodes } from '../../core/problems/name-nodes.ts'
+import { nameNodes } from '../../core/problems/wording.ts'
 import { withoutRoutes } from '../../core/records/measurement.ts'
 import { parseChoice } from '../../core/rollout/approval/votes.ts'
 import { fromZ32, toShortZ32, toZ32 } from '../../core/trust/z32.ts'
@@ -261,7 +261,7 @@ const reportAgeMaxMs = 15 * MINUTE
 /** What the reports of the other members add to this node's view of the rollout. */
 function rolloutFields(
   { rolloutView: view, pace }: Node,
-  { gossip, pool, authority: { trustState } }: ControlDeps,
+  { gossip, pool, clock, authority: { trustState } }: ControlDeps,
   status: Omit<NodeStatus, 'slot'>,
   own: StatusReport
 ): Pick<NodeStatus, 'isSwitchPlanned' | 'outlook'> {
@@ -273,7 +273,7 @@ function rolloutFields(
   const planned = members.some(
     ({ report }) => report.faults?.plannedSwitch?.release === rollout.release
   ) && { isSwitchPlanned: true as const }
-  const sources = { trustState, view, members, report: { ...own, pace } }
+  const sources = { trustState, view, members, report: { ...own, pace }, nowMs: clock.wallMs() }
   const outlook = ownOutlook({ ...status, ...planned }, sources)
   return { ...planned, ...(outlook && { outlook }) }
 }

@@ -33,7 +33,7 @@ import type { StopController } from './stop-guard/stop-controller.ts'
 import type { EventPublisher } from './event-publisher.ts'
 import type { ReportedFailure } from '../../core/records/failure-report.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
-import { describeVariables } from '../../core/problems/fault-text.ts'
+import { describeVariables } from '../../core/problems/wording.ts'
 import type { SettingsView } from '../../host/deploy/settings-handover.ts'
 import {
   awaitsTraffic,

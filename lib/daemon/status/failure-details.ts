@@ -43,8 +43,6 @@ export function detailLines(
   ]
 }
 
-/* oxlint-disable messages/no-matching -- It reads the app's output. */
-
 const releaseFolder = /(?:file:\/\/)?\/[^\s('"=:]*\/versions\/[a-z\d]{52}\//g
 const timeOfDay = /\d\d:\d\d:\d\d(?:[.,]\d+)?/g
 
@@ -53,6 +51,7 @@ const timeOfDay = /\d\d:\d\d:\d\d(?:[.,]\d+)?/g
  * An entry is a line with the indented lines below it, such as a stack trace.
  */
 function distinctEntries(output: string): readonly (readonly [string, string[][]])[] {
+  // oxlint-disable-next-line messages/no-matching -- It reads the app's output.
   const lines = output.split('\n').map((line) => printable(line).replaceAll(releaseFolder, ''))
   const entries = lines
     .filter((line) => line !== '')

@@ -1,7 +1,6 @@
 /** What only a node's own `status` shows: a mistake in its configuration, and a recent kill. */
 import { DAY } from '../../core/base/units.ts'
-import { remedy } from '../../core/problems/remedy.ts'
-import type { Problem } from '../../core/problems/types.ts'
+import { remedy, type Problem } from '../../core/problems/problem.ts'
 import { formatTime } from '../../host/system/date-time.ts'
 import { describeKill, type Kill } from '../../host/launcher/kill-log.ts'
 

@@ -1,5 +1,5 @@
 /** The response to `GET /status` on the control socket, and what commands read from it. */
-import type { Outlook, Problem } from '../../core/problems/types.ts'
+import type { Outlook, Problem } from '../../core/problems/problem.ts'
 import type { Measurements } from '../../core/records/measurement.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
 import type { MirrorView } from '../../net/feed/mirror/mirror-set.ts'

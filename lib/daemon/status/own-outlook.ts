@@ -1,9 +1,9 @@
 /** The outlook for `ota-node status`, from the node's own evidence and the reports of the other members. */
 import { releaseFacts } from '../../core/problems/facts.ts'
-import { listProblems } from '../../core/problems/list-problems.ts'
-import type { OutlookNode } from '../../core/problems/outlook-facts.ts'
+import { listProblems } from '../../core/problems/list.ts'
+import type { OutlookNode } from '../../core/problems/outlook-waits.ts'
 import { outlookOf, planFacts } from '../../core/problems/outlook.ts'
-import type { Outlook } from '../../core/problems/types.ts'
+import type { Outlook } from '../../core/problems/problem.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -16,13 +16,14 @@ interface Sources {
   readonly trustState: TrustState
   readonly view: RolloutView | undefined
   readonly report: StatusReport
+  readonly nowMs?: number
   /** The recent reports of the members. */
   readonly members: readonly KnownStatus[]
 }
 
 export function ownOutlook(
   status: Omit<NodeStatus, 'slot'>,
-  { trustState, view, report, members }: Sources
+  { trustState, view, report, members, nowMs }: Sources
 ): Outlook | null {
   const { channel, rollout, problems = [] } = status
   if (rollout === null || view === undefined) return null
@@ -31,6 +32,7 @@ export function ownOutlook(
     .map(({ key, report: other }) => nodeFacts(toZ32(key), other.name || toShortZ32(key), other))
   const facts = {
     channel,
+    nowMs,
     releases: releaseFacts(trustState, channel),
     rollout: rolloutFacts(status),
     inService: null,

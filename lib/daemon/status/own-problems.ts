@@ -1,8 +1,8 @@
 /** The list of problems for `ota-node status`: what the publisher's list says about this node. */
 import { releaseFacts, type ChannelFacts, type NodeFacts } from '../../core/problems/facts.ts'
-import { listProblems } from '../../core/problems/list-problems.ts'
-import type { Problem } from '../../core/problems/types.ts'
-import { changeFacts } from '../../core/problems/variable-changes.ts'
+import { listProblems } from '../../core/problems/list.ts'
+import type { Problem } from '../../core/problems/problem.ts'
+import { changeFacts } from '../../core/problems/variables.ts'
 import type { FleetView } from '../../core/variables/current.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
 import { releaseInService } from '../../core/rollout/outcome/in-service.ts'

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os'
 import { orNull } from '../../core/base/errors.ts'
 import type { Closable } from '../../core/base/resource.ts'
-import { hasRecovered, recoveredText } from '../../core/problems/observation.ts'
+import { hasRecovered, recoveredText } from '../../core/problems/facts.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { RunnerStatus } from '../../host/deploy/runners/registry.ts'

@@ -1,4 +1,4 @@
-import type { Outlook, Problem } from '../../core/problems/types.ts'
+import type { Outlook, Problem } from '../../core/problems/problem.ts'
 import type { FleetSnapshot, Headline, Impact, RolloutSummary, Serving } from '../fleet/types.ts'
 
 /** The body of a webhook request. */

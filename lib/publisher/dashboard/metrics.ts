@@ -1,5 +1,5 @@
 import { formatPrometheus, gauge, sample, type Metric } from '../../core/base/prometheus.ts'
-import { problemKinds } from '../../core/problems/types.ts'
+import { problemKinds } from '../../core/problems/problem.ts'
 import { isUnheard } from './problem-events.ts'
 import type { FleetSnapshot, Rates, RolloutSummary } from '../fleet/types.ts'
 import { nodeStates } from '../../core/records/status-report.ts'

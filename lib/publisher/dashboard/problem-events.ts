@@ -1,6 +1,6 @@
 import { pluralize } from '../../core/base/format-text.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
-import { problemId, type Problem } from '../../core/problems/types.ts'
+import { problemId, type Problem } from '../../core/problems/problem.ts'
 import { countServing } from '../fleet/node-rows.ts'
 import { countedNodes, sampleScale } from '../fleet/rollout-state.ts'
 import type { FleetSnapshot } from '../fleet/types.ts'

@@ -1,6 +1,6 @@
 /** Request bodies for each kind of webhook receiver, and how to recognise the kind. */
-import { serviceName } from '../../core/problems/name-nodes.ts'
-import type { Outlook } from '../../core/problems/types.ts'
+import { serviceName } from '../../core/problems/wording.ts'
+import type { Outlook } from '../../core/problems/problem.ts'
 import { distinctProblems } from './page/wording.ts'
 import type { FleetEvent } from './events.ts'
 

@@ -10,8 +10,8 @@ import type {
 import { approvalsView, type ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import { isBusy } from '../../core/cutover/guard/wait-text.ts'
 import { releaseFacts, type ChannelFacts } from '../../core/problems/facts.ts'
-import { listProblems } from '../../core/problems/list-problems.ts'
-import { changeFacts, findTrial } from '../../core/problems/variable-changes.ts'
+import { listProblems } from '../../core/problems/list.ts'
+import { changeFacts, findTrial } from '../../core/problems/variables.ts'
 import { ROLE } from '../../core/records/authority/roles.ts'
 import { hasSucceeded, isRetrying, isWithdrawn } from '../../core/evidence/reports/reporter.ts'
 import { isVotedDown } from '../../core/rollout/approval/votes.ts'
@@ -60,10 +60,7 @@ import { observedOutlook } from './rollout-outlook.ts'
 import { StepTimes } from './step-times.ts'
 import { stageProgress } from './stage-progress.ts'
 import type { Comparison, NodeList, NodeRow, RolloutSummary } from './types.ts'
-import {
-  UnresolvedFindings,
-  type UnresolvedTimes
-} from '../../core/problems/unresolved-findings.ts'
+import { UnresolvedFindings, type UnresolvedTimes } from '../../core/problems/outlook-waits.ts'
 import { thisPlatform } from '../pack/platform.ts'
 import type { PublisherPeer } from '../network/publisher-peer.ts'
 import { type FleetKnowledge, outcomeOf } from '../../core/rollout/outcome/outcome.ts'
@@ -73,7 +70,7 @@ import { summarizeFollowers } from './followers.ts'
 import { followFleet, isAheadOfFleet, isFirstInstall } from './follow-fleet.ts'
 import { impactOf, rolloutRows } from './rollout-rows.ts'
 import { summarizeRollout } from './rollout-summary.ts'
-import type { Outlook } from '../../core/problems/types.ts'
+import type { Outlook } from '../../core/problems/problem.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */
 const syncIntervalMs = 10 * SECOND
@@ -338,12 +335,14 @@ export class RolloutObserver {
     const fleet = { trustState, trials: pool.trials, nowMs: this.#publisher.clock.wallMs() }
     return {
       channel,
+      nowMs: fleet.nowMs,
       releases: releaseFacts(trustState, channel),
       changes: changeFacts(fleet, channel),
       rollout: {
         release,
         outcome: outcome ?? (isFirst ? 'completed' : null),
         stage: view.stage,
+        passes: view.good,
         admitsEveryNode: rollout.rules.isImmediate,
         retrying: new Set(retrying.map(({ key }) => toZ32(key)))
       },

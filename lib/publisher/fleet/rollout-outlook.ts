@@ -1,7 +1,7 @@
 /** The outlook of a rollout, from what an observer knows. */
 import type { ChannelFacts } from '../../core/problems/facts.ts'
 import { outlookOf, planFacts } from '../../core/problems/outlook.ts'
-import type { Outlook } from '../../core/problems/types.ts'
+import type { Outlook } from '../../core/problems/problem.ts'
 import {
   awaitedMembers,
   haltEvidence,

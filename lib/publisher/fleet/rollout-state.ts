@@ -1,9 +1,8 @@
 /** Decides what an observer can truthfully say about a rollout. */
 import { pluralize } from '../../core/base/format-text.ts'
-import { blamesTarget } from '../../core/problems/facts.ts'
-import { graceMs } from '../../core/problems/facts.ts'
-import { lacksCondition, presentOutage } from '../../core/problems/outlook-facts.ts'
-import type { Problem } from '../../core/problems/types.ts'
+import { blamesTarget, graceMs } from '../../core/problems/facts.ts'
+import { lacksCondition, presentOutage } from '../../core/problems/outlook-waits.ts'
+import type { Problem } from '../../core/problems/problem.ts'
 import { isFailedTest } from '../../core/records/status-reason.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'

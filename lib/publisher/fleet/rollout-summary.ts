@@ -1,8 +1,8 @@
 /** Puts a rollout into words: its headline, and what has not been checked. Its outlook says what it waits for. */
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
-import { isTestedByPeers } from '../../core/problems/check-problem.ts'
+import { isTestedByPeers } from '../../core/problems/node.ts'
 import { blamesTarget } from '../../core/problems/facts.ts'
-import type { Outlook, Problem } from '../../core/problems/types.ts'
+import type { Outlook, Problem } from '../../core/problems/problem.ts'
 import { isFailedTest } from '../../core/records/status-reason.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'

@@ -2,7 +2,7 @@
  * The JSON of `ota-publish nodes` and the dashboard. Ids are z32 strings. The browser code shares
  * this file, so it imports only types.
  */
-import type { Outlook, Problem } from '../../core/problems/types.ts'
+import type { Outlook, Problem } from '../../core/problems/problem.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import type { RunningProcesses } from '../../core/records/process-status.ts'
 import type { NodeFigures, NodePace } from '../../core/records/node-pace.ts'

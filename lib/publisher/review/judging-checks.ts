@@ -3,7 +3,7 @@ import { pluralize } from '../../core/base/format-text.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { planRules } from '../../core/evidence/modes.ts'
-import { describeBrokenCheck, isTestedByPeers } from '../../core/problems/check-problem.ts'
+import { describeBrokenCheck, isTestedByPeers } from '../../core/problems/node.ts'
 import {
   hasVerify,
   withWorkChecks,

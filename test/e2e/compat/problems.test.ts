@@ -1,7 +1,7 @@
 /** A publisher of 0.34.0 and of this build each show the same for the nodes of both. */
 import test from 'brittle'
 import { MINUTE } from '../../../lib/core/base/units.ts'
-import { listProblems } from '../../../lib/core/problems/list-problems.ts'
+import { listProblems } from '../../../lib/core/problems/list.ts'
 import {
   decodeStatusReport,
   encodeStatusReport,

@@ -51,7 +51,7 @@ test('an outage names its route, and the attempt after it is no alarm', slow, as
   const { violation, says } = await read({})
   t.is(violation, null)
   t.ok(says(/^PROBLEM both 2.0.0 and the previous version fail .*POST \/pay \(0 → 100 %\)/))
-  t.ok(says(/^problem both .* were affected .*the app works again; .* is being judged again$/))
+  t.ok(says(/^problem both .* were affected .*the app works again; 2.0.0 is not blamed$/))
 })
 
 test(

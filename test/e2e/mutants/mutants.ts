@@ -154,17 +154,17 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   'errors-unlisted': {
     description: 'the list of problems omits a server whose errors have risen',
-    edits: [['core/problems/node-problems.js', ' ?? risenErrors(subject)', '']],
+    edits: [['core/problems/node.js', ' ?? risenErrors(subject)', '']],
     suits: (history) => history.traffic > 0 && inOrder(['outage'])(history)
   },
   'behind-unlisted': {
     description: 'the list of problems omits a server that stays behind',
-    edits: [['core/problems/node-problems.js', ' ?? behind(subject)', '']],
+    edits: [['core/problems/node.js', ' ?? behind(subject)', '']],
     suits: (history) => history.servers > 1 && inOrder(['hold'], releases)(history)
   },
   'false-problem': {
     description: 'a failure is still listed after its release was aborted',
-    edits: [['core/problems/node-problems.js', '!isRunning && isAborted', 'false']],
+    edits: [['core/problems/release.js', '!isRunning && isAborted', 'false']],
     suits: inOrder(releases, ['abort'])
   },
   'no-guard': {
@@ -204,7 +204,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   'stopped-listed': {
     description: 'a server that was shut down is listed as lost',
-    edits: [['core/problems/silence.js', "departure === 'lost'", 'departure !== undefined']],
+    edits: [['core/problems/list.js', "departure === 'lost'", 'departure !== undefined']],
     suits: (history) => history.servers > 1 && inOrder(['leave'])(history)
   },
   'busy-ignored': {

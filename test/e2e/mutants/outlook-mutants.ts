@@ -16,23 +16,28 @@ export const outlookMutants: Readonly<Record<string, Mutant>> = {
     'rows.length'
   ]),
   'pause-goes-on': mutant('a paused rollout is said to go on by itself', [
-    `${problems}/outlook-needs.js`,
+    `${problems}/outlook.js`,
     "waitOfKind(view.waits, 'pause')",
     'false'
   ]),
   'held-canary-goes-on': mutant('the outlook ignores that an operator holds the canary back', [
-    `${problems}/outlook-facts.js`,
+    `${problems}/outlook-waits.js`,
     'held.length === count',
     'false'
   ]),
   'canary-needs-person': mutant('a canary that is still measuring is said to need a person', [
-    `${problems}/outlook-needs.js`,
+    `${problems}/outlook.js`,
     "facts.state === 'stalled'",
     "(facts.state === 'stalled' || facts.view.canaries > facts.view.good)"
   ]),
   'resume-recommended': mutant('resume is recommended for a release that has measured worse', [
     `${problems}/outlook.js`,
-    'isSuspected(facts) ?',
+    'isRisky ?',
     'false ?'
+  ]),
+  'unpassed-widened': mutant('widen --all is recommended for a release that has not passed', [
+    `${problems}/remedies.js`,
+    '(channel.rollout?.passes ?? 0) > 0',
+    'true'
   ])
 }

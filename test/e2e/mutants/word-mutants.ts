@@ -17,21 +17,21 @@ export const wordMutants: Readonly<Record<string, Mutant>> = {
   ]),
   'abort-first': mutant('abort is the first hint for a release that is not blamed', [
     `${problems}/remedies.js`,
-    '!isBlamedOn(subject.channel, first.release)',
-    'false'
+    'isBlamedOn(channel, action.release)',
+    'true'
   ]),
   'late-alarm': mutant('a problem stays critical after the app works again', [
-    `${problems}/observation.js`,
+    `${problems}/facts.js`,
     'faults?.diagnosis?.worksAgain === true',
     'false'
   ]),
   'outage-forgotten': mutant('an outage is no longer named during the next attempt', [
-    `${problems}/outage-problem.js`,
+    `${problems}/list.js`,
     '?? findPastOutage(nodes)',
     ''
   ]),
   'rollback-hides-outage': mutant("an outage is not recognised across the signers' rollback", [
-    `${problems}/rise-details.js`,
+    `${problems}/observation.js`,
     'wasFailing ? left : null',
     'null'
   ]),
@@ -51,17 +51,17 @@ export const wordMutants: Readonly<Record<string, Mutant>> = {
     ['daemon/node/operator/start-delay.js', 'if (shortfall)', 'if (false)']
   ),
   'route-unnamed': mutant('a rise in errors does not name its route', [
-    `${problems}/rise-details.js`,
+    `${problems}/observation.js`,
     'isRisen ? routes : []',
     '[]'
   ]),
   'silent-canary-works': mutant('a canary that has not seen an outage yet is said to work', [
-    `${problems}/old-version-failure.js`,
-    'hasWorkedMeanwhile(one, other) !== false',
+    `${problems}/remedies.js`,
+    'canaries.every((one) => hasWorkedMeanwhile(one, other))',
     'true'
   ]),
   'works-unsaid': mutant('a release is not offered although only the old version fails', [
-    `${problems}/old-version-failure.js`,
+    `${problems}/remedies.js`,
     "worked.result === 'works'",
     'false'
   ]),
@@ -71,12 +71,12 @@ export const wordMutants: Readonly<Record<string, Mutant>> = {
     [`${problems}/observation.js`, 'if (isOpen && !isConfirmed)', 'if (false)']
   ),
   'ended-burst-alarms': mutant('failures that have ended within a long reading raise an alarm', [
-    `${problems}/rise-details.js`,
-    'toMs - fromMs <= shortReadingMs',
+    `${problems}/observation.js`,
+    'toMs - fromMs <= shortPollMs',
     'true'
   ]),
   'stuck-after-outage': mutant('a node is called stuck although its app works again', [
-    `${problems}/observation.js`,
+    `${problems}/facts.js`,
     'node.faults?.diagnosis?.isUnblamed === true',
     'false'
   ]),
@@ -86,13 +86,13 @@ export const wordMutants: Readonly<Record<string, Mutant>> = {
     ''
   ]),
   'harmless-change-undone': mutant('variables are undone for a trouble that began before them', [
-    `${problems}/last-change.js`,
+    `${problems}/variables.js`,
     'const troubleMs = troubleAgeMs(node);',
     'const troubleMs = 0;'
   ]),
   'trial-unnamed': mutant('status does not name the variables on trial', [
-    `${problems}/variable-changes.js`,
-    'listFirst(names, namedMax)',
-    "'a variable'"
+    `${problems}/variables.js`,
+    'const list = listFirst(names, namedVariablesMax)',
+    "const list = 'a variable'"
   ])
 }

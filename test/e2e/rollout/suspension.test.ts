@@ -71,7 +71,7 @@ test('S104 a brake suspends a stage without stalling, and the bake then restarts
   t.is(phaseOf(node), 'hold', 'held, not stalled')
   t.is(conditionOf(node, 'brake')?.ok, false)
   t.is(conditionOf(node, 'brake')?.code, 'PAUSED')
-  t.is(conditionOf(node, 'brake')?.text, 'braked by p1 (outage), 1 h 0 min left')
+  t.is(conditionOf(node, 'brake')?.text, 'braked by p1 (outage: "stop"), 1 h 0 min left')
   fleet.run(endMs - fleet.nowMs + 30 * SECOND)
   t.is(stageOf(node), 1, 'expiry does not advance the stage')
   t.is(conditionOf(node, 'brake')?.text, 'no brake')

@@ -4,7 +4,7 @@
  */
 import { noop } from '../../../lib/core/base/noop.ts'
 import { DAY, MINUTE } from '../../../lib/core/base/units.ts'
-import type { Problem } from '../../../lib/core/problems/types.ts'
+import type { Problem } from '../../../lib/core/problems/problem.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { answerMs } from '../../../lib/publisher/fleet/node-poller.ts'
 import { problemsOf } from '../../../lib/publisher/fleet/snapshot.ts'

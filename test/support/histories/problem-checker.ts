@@ -6,7 +6,7 @@
 import { toHex } from '../../../lib/core/base/bytes.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
 import { MINUTE } from '../../../lib/core/base/units.ts'
-import type { Problem } from '../../../lib/core/problems/types.ts'
+import type { Problem } from '../../../lib/core/problems/problem.ts'
 import { fromZ32, toZ32 } from '../../../lib/core/trust/z32.ts'
 import { problemsOf } from '../../../lib/publisher/fleet/snapshot.ts'
 import { MemoryDisk } from '../core/memory-disk.ts'

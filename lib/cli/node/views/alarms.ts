@@ -1,6 +1,6 @@
 import type { Code } from '../../../core/base/error-codes.ts'
 import { hasOnlyOneRelease, type OtherReleases } from '../../../core/cutover/only-release.ts'
-import { hasRecovered, recoveredText } from '../../../core/problems/observation.ts'
+import { hasRecovered, recoveredText } from '../../../core/problems/facts.ts'
 import { probeFault } from '../../../core/records/node-faults.ts'
 import type { StatusView } from '../../../daemon/node/views/views.ts'
 

@@ -3,8 +3,7 @@
  * advice for signers from what such an operator reads. The servers of a private network belong to its
  * signers, so they keep it.
  */
-import { remedy, type Remedy } from '../../../core/problems/remedy.ts'
-import type { Outlook, Problem } from '../../../core/problems/types.ts'
+import { remedy, type Outlook, type Problem, type Remedy } from '../../../core/problems/problem.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { replaceSignersAdvice } from '../../../core/records/released-sentences.ts'
 

@@ -1,6 +1,6 @@
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
 import { hasOnlyOneRelease } from '../../../core/cutover/only-release.ts'
-import { hasRecovered, recoveredText } from '../../../core/problems/observation.ts'
+import { hasRecovered, recoveredText } from '../../../core/problems/facts.ts'
 import {
   awaitsPlannedSwitch,
   isStartingLate,

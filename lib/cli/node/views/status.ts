@@ -25,8 +25,8 @@ import { describeAlarm } from './alarms.ts'
 import { deploymentRows, namedRows, type Row } from './deployment.ts'
 import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 import { describeApprovalNeed } from '../../../core/rollout/eligibility/version-step.ts'
-import { describeVariables } from '../../../core/problems/fault-text.ts'
-import { describeTrial } from '../../../core/problems/variable-changes.ts'
+import { describeVariables } from '../../../core/problems/wording.ts'
+import { describeTrial } from '../../../core/problems/variables.ts'
 import type { Failure } from '../../../host/deploy/diagnostics/failure-store.ts'
 
 /** Formats the output of `ota-node status --long`, one fact per line. */

@@ -1,5 +1,5 @@
 import { escapeText, listFirst } from '../../../core/base/format-text.ts'
-import { describeTrial } from '../../../core/problems/variable-changes.ts'
+import { describeTrial } from '../../../core/problems/variables.ts'
 import { describeShare, countedNodes } from '../../../publisher/fleet/rollout-state.ts'
 import { takeSnapshot } from '../../../publisher/fleet/snapshot.ts'
 import type { FleetSnapshot, RolloutSummary } from '../../../publisher/fleet/types.ts'

@@ -2,7 +2,7 @@
 import { equal } from '../../../core/base/bytes.ts'
 import { orNull } from '../../../core/base/errors.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
-import { remedy } from '../../../core/problems/remedy.ts'
+import { remedy } from '../../../core/problems/problem.ts'
 import { authorRoles } from '../../../core/trust/delegation.ts'
 import { roleMembers } from '../../../core/trust/state/quorum.ts'
 import { wipe } from '../../../core/trust/secretbox.ts'

@@ -1,7 +1,7 @@
 /** Formats node lists, and the line that says how current a view is. */
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
 import { formatAge } from '../../../core/base/quantities.ts'
-import { countServers, isOtherChannel, serviceName } from '../../../core/problems/name-nodes.ts'
+import { countServers, isOtherChannel, serviceName } from '../../../core/problems/wording.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { noPeerText } from '../../../net/gossip/discovery/no-peers.ts'
 import {

@@ -1,7 +1,7 @@
 /** Follows rollouts: redrawn in place at a terminal, and else with one line for each change. */
 import { escapeText } from '../../../core/base/format-text.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
-import { problemId, type Problem } from '../../../core/problems/types.ts'
+import { problemId, type Problem } from '../../../core/problems/problem.ts'
 import { distinctProblems } from '../../../publisher/dashboard/page/wording.ts'
 import type { RolloutSummary } from '../../../publisher/fleet/types.ts'
 import type { Output } from '../../shared/output.ts'

@@ -1,6 +1,6 @@
 /** Renders the descriptions of rollouts as lines, for `status`, `watch` and `release --wait`. */
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
-import { countServers, isOtherChannel } from '../../../core/problems/name-nodes.ts'
+import { countServers, isOtherChannel } from '../../../core/problems/wording.ts'
 import { shownProcessName } from '../../../publisher/dashboard/page/wording.ts'
 import { tally } from '../../../publisher/fleet/followers.ts'
 import { heldBackLines } from '../../../publisher/fleet/held-back.ts'

@@ -18,7 +18,7 @@ import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { openedReaderKey } from '../open-reader.ts'
 import { failureData, failureLines } from '../output/failures.ts'
-import { remedy } from '../../../core/problems/remedy.ts'
+import { remedy } from '../../../core/problems/problem.ts'
 
 /** Returns the failure that it has printed, with its node's key. `fleet` lets a hint name the node. */
 type FailurePrinter = (

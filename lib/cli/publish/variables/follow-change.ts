@@ -5,7 +5,7 @@ import { escapeText, listFirst, pluralize } from '../../../core/base/format-text
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { TrialReport } from '../../../core/evidence/change-trials.ts'
-import { describeVariables } from '../../../core/problems/fault-text.ts'
+import { describeVariables } from '../../../core/problems/wording.ts'
 import { normaliseEntries } from '../../../core/records/authority/signature-entries.ts'
 import { encodeStatement, type Entry } from '../../../core/records/authority/statement.ts'
 import type { StatusReport } from '../../../core/records/status-report.ts'

@@ -3,7 +3,7 @@ import type { Code } from '../../base/error-codes.ts'
 import { formatTimeSpan } from '../../base/quantities.ts'
 import { HOUR } from '../../base/units.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
-import type { Endorsement } from '../../evidence/roles/types.ts'
+import type { BrakeView, Endorsement } from '../../evidence/roles/types.ts'
 import { endorserOf } from '../../records/authority/approval-extensions.ts'
 import { artifactIndex } from '../../records/authority/platforms.ts'
 import type { Policy } from '../../records/authority/policy.ts'
@@ -207,6 +207,12 @@ function checkSignatures(
   return { ...(isShort ? unmet('THRESHOLD_NOT_MET', message) : met(message)), have, need }
 }
 
+/** The signer's own words, after the kind of reason unless that is `other`. */
+function describeBrake({ reason, note }: BrakeView): string {
+  const words = note === '' ? [] : [`"${note}"`]
+  return [...(reason === 'other' && note !== '' ? [] : [reason]), ...words].join(': ')
+}
+
 /** A brake pauses a rollout for at most a day. */
 export function checkBrake(
   { pool, nowMs }: AuthorityCheckInput,
@@ -216,7 +222,7 @@ export function checkBrake(
   if (live.length === 0) return met('no brake')
   const labels = [...new Set(live.map(({ label }) => label))].join(', ')
   if (!acts) return met(`braked by ${labels}, which is too few keys`)
-  const reasons = [...new Set(live.map(({ reason }) => reason))].join(', ')
+  const reasons = [...new Set(live.map(describeBrake))].join(', ')
   const left = untilMs === null ? '' : `, ${formatTimeSpan(Math.max(0, untilMs - nowMs))} left`
   return unmet('PAUSED', `braked by ${labels} (${reasons})${left}`)
 }

@@ -13,7 +13,7 @@ import {
   acceptsGuesses,
   type Control
 } from '../../../core/records/authority/control.ts'
-import type { ErrorWatch } from '../../../core/problems/error-rise.ts'
+import type { ErrorWatch } from '../../../core/problems/observation.ts'
 import {
   checkRollback,
   isFleetFailing,

@@ -1,6 +1,6 @@
 /** What an analysis means for the node's reports and for its status. */
 import { planRules } from '../../../core/evidence/modes.ts'
-import type { RiseView } from '../../../core/problems/rise-details.ts'
+import type { RiseView } from '../../../core/problems/observation.ts'
 import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import {

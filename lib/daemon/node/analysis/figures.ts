@@ -9,7 +9,7 @@ import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import { isRestartOp } from '../../../core/cutover/edges/operation.ts'
-import { countsOf, type ErrorWatch } from '../../../core/problems/error-rise.ts'
+import { countsOf, type ErrorWatch } from '../../../core/problems/observation.ts'
 import {
   impactIdLength,
   type NodeFigures,

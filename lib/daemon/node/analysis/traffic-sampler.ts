@@ -4,16 +4,14 @@ import { SECOND } from '../../../core/base/units.ts'
 import {
   asPast,
   emptyErrorWatch,
-  watchErrors,
-  type Span
-} from '../../../core/problems/error-rise.ts'
-import {
   followRecovery,
   followRise,
   followSuccess,
   noRiseDetails,
-  withNewProcess
-} from '../../../core/problems/rise-details.ts'
+  watchErrors,
+  withNewProcess,
+  type Span
+} from '../../../core/problems/observation.ts'
 import {
   unmeasuredText,
   type AppMeasurement,

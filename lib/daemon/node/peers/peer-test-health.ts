@@ -5,7 +5,7 @@
 import { fromHex } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
-import { failedPeerTestText } from '../../../core/problems/check-problem.ts'
+import { failedPeerTestText } from '../../../core/problems/node.ts'
 import { unreachableText } from '../../../core/records/node-faults.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 import type { NodePorts } from '../dependencies.ts'

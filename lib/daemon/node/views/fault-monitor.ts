@@ -9,10 +9,10 @@ import { alternatingRow } from '../../../core/rollout/analysis/attribution.ts'
 import {
   bothFailing,
   emptyFailureTrail,
-  followFailures
-} from '../../../core/problems/failure-trail.ts'
+  followFailures,
+  observe
+} from '../../../core/problems/observation.ts'
 import { graceMs } from '../../../core/problems/facts.ts'
-import { observe } from '../../../core/problems/observation.ts'
 import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import type { Observation } from '../../../core/records/observation.ts'

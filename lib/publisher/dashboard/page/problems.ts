@@ -1,7 +1,6 @@
 /** The cards that the page begins with: how many nodes serve, the outlook and the problems. */
 import { h, type ComponentChild } from 'preact'
-import type { Remedy } from '../../../core/problems/remedy.ts'
-import type { Problem } from '../../../core/problems/types.ts'
+import type { Problem, Remedy } from '../../../core/problems/problem.ts'
 import type { FleetSnapshot, RolloutSummary, Tone } from '../../fleet/types.ts'
 import { command, el, formatCount, region, toneClass, tones } from './elements.ts'
 import { distinctProblems, withNodeName } from './wording.ts'

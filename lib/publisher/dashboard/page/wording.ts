@@ -1,7 +1,6 @@
 /** Rewords the fleet's data for people, on the page and in a terminal. The JSON stays as it is. */
 import type { ProcessChecks } from '../../../core/records/process-checks.ts'
-import type { Remedy } from '../../../core/problems/remedy.ts'
-import type { Problem } from '../../../core/problems/types.ts'
+import type { Problem, Remedy } from '../../../core/problems/problem.ts'
 import type { NodeList, NodeRow } from '../../fleet/types.ts'
 
 export type KnownNodes = Pick<NodeList, 'nodes' | 'sample'>

@@ -9,8 +9,7 @@
  * - `trial`: both `status` commands name a variable on trial. No screen has a value.
  */
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import type { Remedy } from '../../../../lib/core/problems/remedy.ts'
-import { problemId, type Problem } from '../../../../lib/core/problems/types.ts'
+import { problemId, type Problem, type Remedy } from '../../../../lib/core/problems/problem.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import type { Server } from '../server.ts'
 import { isWrong, secretMark, secretName, type Secret } from './secret.ts'

@@ -33,7 +33,7 @@ const commandPattern =
   /ota-(?:publish|node) [a-z-]+(?: (?:clear|--to \w+|--exclude \w+|--[a-z-]+|[a-z\d]{8}\b|server-\d+))*/g
 
 export function hintsOf(screen: Screen): readonly Hint[] {
-  return screen.lines.flatMap((line) =>
+  return [...screen.lines, ...(screen.alternatives ?? [])].flatMap((line) =>
     [...line.matchAll(commandPattern)].map(([command]) => ({ command, line, screen }))
   )
 }

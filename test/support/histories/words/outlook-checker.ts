@@ -3,18 +3,22 @@
  * with what people have done and with what the nodes do afterwards.
  *
  * - `outlook`: an open rollout has one, and only the count of nodes and critical problems precede it. It uses no special terms.
- * - `by-itself`: if the rollout is said to go on by itself, nobody has stopped it, and it moves once every
- *   machine is up and the outage is over.
+ * - `by-itself`: if the rollout is said to go on by itself, nobody has stopped it, and it moves, whatever is down.
+ * - `waits`: if it is only said to wait, it moves once every machine is up and the outage is over. An outage
+ *   that it waits for is real, and has its duration.
  * - `person`: if it is said to need a person, it does not complete until someone acts or the cause ends.
- * - `spread`: the recommended command does not spread a release that a node has found worse.
+ * - `spread`: the recommended command does not spread a release that a node has found worse. `widen --all`
+ *   skips every check, so it is recommended only for a release that has passed and has not shown a defect.
  */
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Secret } from './secret.ts'
 import type { NodeTruth } from './truth.ts'
 import type { Server } from '../server.ts'
 import type { Screen, WordsWorld } from './types.ts'
+import type { WordsApp } from './words-app.ts'
 
-const outlookLine = /^outlook +(\S+) (goes on by itself|needs a person): (.+)/
+const outlookLine =
+  /^outlook +(\S+) (goes on by itself|needs a person|waits for|cannot go on yet):? (.+)/
 const openRollout =
   /^rollout +\S+ (?!.*(?:complete|aborted|replaced|unknown|not being rolled out))\w/
 const specialTerms =
@@ -25,6 +29,8 @@ const longWait = 'for a few hours at most'
 
 /** A statement or a report has reached every screen by then. */
 const knownMs = 30 * SECOND
+/** A node has compared the app again by then. */
+const outageOverMs = 5 * MINUTE
 /** Longer than a canary without traffic is watched, which is the longest step without an event. */
 const quietMs = 20 * MINUTE
 
@@ -33,6 +39,7 @@ type SecretWorld = WordsWorld & { readonly secret: Secret | null }
 interface Claim {
   readonly screen: Screen
   readonly label: string
+  readonly verdict: string
   readonly needsPerson: boolean
   readonly line: string
   readonly sinceMs: number
@@ -58,6 +65,8 @@ export class OutlookChecker {
   #situation = ''
   #changedMs = 0
   #movedMs = 0
+  #hasPassed = false
+  #hasShownDefect = false
 
   constructor(world: SecretWorld, truthOf: (node: Server) => NodeTruth) {
     this.#world = world
@@ -75,7 +84,8 @@ export class OutlookChecker {
     this.#needs.clear()
   }
 
-  onEvent(seq: number, event: string): void {
+  onEvent(seq: number, event: string, { state, result }: Readonly<Record<string, unknown>>): void {
+    this.#hasPassed ||= seq > 1 && (state === 'passed' || state === 'committed' || result === 'ok')
     if (seq < 2 || event === 'guards') return
     this.#movedMs = this.#world.network.nowMs
     if (event !== 'completed') return
@@ -90,14 +100,22 @@ export class OutlookChecker {
     const id = screen.node ? `${screen.command} ${screen.node.name}` : screen.command
     const index = screen.lines.findIndex((line) => outlookLine.test(line))
     this.#checkPlace(screen, index)
+    this.#checkWiden(screen, id)
     const [line = '', label = '', verdict] = outlookLine.exec(screen.lines[index] ?? '') ?? []
     if (verdict === undefined) return void this.#claims.delete(id)
     const needsPerson = verdict === 'needs a person'
     const last = this.#claims.get(id)
-    const isSame = last?.label === label && last.needsPerson === needsPerson
+    const isSame = last?.label === label && last.verdict === verdict
     // The end of that wait is a step, although no node logs it.
     if (last?.line.includes(longWait) === true && !line.includes(longWait)) this.#movedMs = nowMs
-    const claim = { screen, label, needsPerson, line, sinceMs: isSame ? last.sinceMs : nowMs }
+    const claim = {
+      screen,
+      label,
+      verdict,
+      needsPerson,
+      line,
+      sinceMs: isSame ? last.sinceMs : nowMs
+    }
     this.#claims.set(id, claim)
     this.#world.count(`${verdict} on ${screen.command}`)
     const isLasting = nowMs - Math.max(claim.sinceMs, this.#changedMs) >= knownMs
@@ -110,9 +128,42 @@ export class OutlookChecker {
     const stop = needsPerson ? null : this.#whyStopped(label)
     if (this.#lasts(`stop ${id}`, stop !== null))
       this.#world.fail('by-itself', screen, `${stop}: ${line}`)
-    const stillMs = nowMs - Math.max(this.#movedMs, this.#changedMs, claim.sinceMs)
-    if (!needsPerson && !this.#isExcused && stillMs > this.#quietMsOf(claim))
-      this.#world.fail('by-itself', screen, `nothing happens: ${line}`)
+    if (!needsPerson) this.#checkWait(claim, id)
+  }
+
+  #checkWait(claim: Claim, id: string): void {
+    const { screen, verdict, line } = claim
+    const { network, isDown, isOldBroken, changes } = this.#world
+    const isPromise = verdict === 'goes on by itself'
+    const stillMs = network.nowMs - Math.max(this.#movedMs, this.#changedMs, claim.sinceMs)
+    if ((isPromise || !this.#isExcused) && stillMs > this.#quietMsOf(claim))
+      this.#world.fail(isPromise ? 'by-itself' : 'waits', screen, `nothing happens: ${line}`)
+    const isOutage = line.includes('the outage to end')
+    const looksLikeOne = isDown || isOldBroken || changes.defectMs !== null || changes.hasSecret
+    if (this.#lasts(`outage ${id}`, isOutage && !looksLikeOne, outageOverMs))
+      this.#world.fail('waits', screen, `there is no outage: ${line}`)
+    const isUndated = isOutage && isDown && screen.node === null && !/ so far| ago/.test(line)
+    if (this.#lasts(`undated ${id}`, isUndated, outageOverMs))
+      this.#world.fail('waits', screen, `no duration: ${line}`)
+  }
+
+  #checkWiden(screen: Screen, id: string): void {
+    const { online, isDown, changes } = this.#world
+    this.#hasShownDefect ||= online.some(
+      (node) =>
+        !isDown &&
+        changes.defectMs !== null &&
+        this.#world.seqOf(node.runs) === 2 &&
+        (node.app as WordsApp).fails(node.runs!) &&
+        this.#truthOf(node).failingSinceMs !== null
+    )
+    const first = screen.problems
+      .map(({ remedies }) => remedies[0]!)
+      .find(({ kind }) => kind === 'widen-all')
+    if (first !== undefined && !this.#hasPassed)
+      this.#world.fail('spread', screen, `it has not passed: ${first.purpose}`)
+    if (this.#lasts(`widen ${id}`, first !== undefined && this.#hasShownDefect))
+      this.#world.fail('spread', screen, `it has failed requests: ${first?.purpose}`)
   }
 
   #checkPlace(screen: Screen, index: number): void {
@@ -172,10 +223,10 @@ export class OutlookChecker {
   }
 
   /** Whether the condition has held for long enough that the screen could know better. */
-  #lasts(id: string, holds: boolean): boolean {
+  #lasts(id: string, holds: boolean, limitMs = knownMs): boolean {
     const { nowMs } = this.#world.network
     if (!holds) this.#wrongMs.delete(id)
     else if (!this.#wrongMs.has(id)) this.#wrongMs.set(id, nowMs)
-    return holds && nowMs - Math.max(this.#wrongMs.get(id)!, this.#changedMs) >= knownMs
+    return holds && nowMs - Math.max(this.#wrongMs.get(id)!, this.#changedMs) >= limitMs
   }
 }

@@ -4,8 +4,10 @@ import { forOperator, withoutSignersAdvice } from '../../../../lib/cli/node/view
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
 import { approvalRows } from '../../../../lib/cli/publish/output/rollout.ts'
 import { fleetLines, plainLayout } from '../../../../lib/cli/publish/output/rollout-screen.ts'
+import { commandLines } from '../../../../lib/cli/shared/command-rows.ts'
 import type { CommandContext } from '../../../../lib/cli/shared/program.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
+import type { Outlook, Problem } from '../../../../lib/core/problems/problem.ts'
 import {
   decodeStatusReport,
   encodeStatusReport,
@@ -35,6 +37,11 @@ const plainOutput = { out: { id: toShortZ32, completeHints: String } } as unknow
 function transmit(sent: StatusReport): StatusReport {
   const received = decodeStatusReport(encodeStatusReport(sent))
   return withRouteNames(received, received.routeNames)
+}
+
+function alternativesOf(all: readonly Problem[], outlook: Outlook | undefined): readonly string[] {
+  const problems = all.filter(({ explainedBy }) => explainedBy === undefined)
+  return commandLines({ outlooks: outlook ? [outlook] : [], problems }, () => false)
 }
 
 type ScreenWorld = Pick<WordsWorld, 'nodes' | 'isPrivate' | 'network' | 'team'>
@@ -106,7 +113,13 @@ export class Screens {
     const lines = formatPlainStatus(view, fleet.nowMs).map(advise)
     const explained = [why.sentence, ...(why.hint === undefined ? [] : [why.hint])].map(advise)
     return [
-      { command: 'ota-node status', node: server, lines, problems: view.problems! },
+      {
+        command: 'ota-node status',
+        node: server,
+        lines,
+        problems: view.problems!,
+        alternatives: alternativesOf(view.problems!, view.outlook).map(advise)
+      },
       { command: 'ota-node why', node: server, lines: explained, problems: [] }
     ]
   }
@@ -142,7 +155,13 @@ export class Screens {
       ...(verdict === null ? [] : [verdict.message])
     ]
     return [
-      { command: 'ota-publish status', node: null, lines: statusLines(fleet), problems },
+      {
+        command: 'ota-publish status',
+        node: null,
+        lines: statusLines(fleet),
+        problems,
+        alternatives: alternativesOf(problems, row!.progress.outlook)
+      },
       { command: '--wait', node: null, lines: waiting, problems }
     ]
   }

@@ -1,5 +1,5 @@
 /** What the parts of a history of words know of each other. */
-import type { Problem } from '../../../../lib/core/problems/types.ts'
+import type { Problem } from '../../../../lib/core/problems/problem.ts'
 import type { KnownStatus } from '../../../../lib/net/gossip/status/status-table.ts'
 import type { IncidentAction } from '../incident-checker.ts'
 import type { IncidentHistory, IncidentWorld } from '../incident-history.ts'
@@ -31,6 +31,8 @@ export interface Screen {
   readonly node: Server | null
   readonly lines: readonly string[]
   readonly problems: readonly Problem[]
+  /** What `why` adds to a status: every command, and not only the recommended ones. */
+  readonly alternatives?: readonly string[]
 }
 
 export interface WordsWorld extends IncidentWorld {

@@ -168,7 +168,7 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
     const seq = this.seqOf(facts['release'])
     if (seq > 1 && event !== 'guards') this.lastEventMs = this.network.nowMs
     this.words.onEvent(server, seq, event, facts)
-    this.#outlooks.onEvent(seq, event)
+    this.#outlooks.onEvent(seq, event, facts)
   }
 
   override async passUntil(isDone: () => boolean, ms: number): Promise<void> {

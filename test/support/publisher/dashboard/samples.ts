@@ -1,6 +1,6 @@
 import { alloc, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { DAY } from '../../../../lib/core/base/units.ts'
-import type { Problem } from '../../../../lib/core/problems/types.ts'
+import { remedy, type Problem } from '../../../../lib/core/problems/problem.ts'
 import type { DashboardData, NodeRow } from '../../../../lib/publisher/fleet/types.ts'
 import {
   statusSigningInput,
@@ -16,7 +16,6 @@ import { rolloutRows } from '../../../../lib/publisher/fleet/rollout-rows.ts'
 import { countedNodes } from '../../../../lib/publisher/fleet/rollout-state.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
 import { keyPairFromSeed, sign } from '../../../../lib/core/trust/keys.ts'
-import { remedy } from '../../../../lib/core/problems/remedy.ts'
 
 const atMs = 1_760_000_000_000
 

@@ -4,8 +4,7 @@ import { RolloutPrinter } from '../../../../lib/cli/publish/output/rollout-print
 import type { FleetView } from '../../../../lib/cli/publish/output/rollout-screen.ts'
 import { Output } from '../../../../lib/cli/shared/output.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
-import { remedy } from '../../../../lib/core/problems/remedy.ts'
-import type { Outlook, Problem } from '../../../../lib/core/problems/types.ts'
+import { remedy, type Outlook, type Problem } from '../../../../lib/core/problems/problem.ts'
 import type { NodeRow, RolloutSummary } from '../../../../lib/publisher/fleet/types.ts'
 import { makeFleet, makeProblem, makeRow } from '../../../support/publisher/dashboard/samples.ts'
 

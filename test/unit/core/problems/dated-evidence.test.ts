@@ -1,9 +1,9 @@
 /** "Works" and "fails" need recent evidence, and a remedy undoes the change that a trouble has followed. */
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import type { ChannelFacts, NodeFacts } from '../../../../lib/core/problems/facts.ts'
-import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
-import { findTrial, type ChangeFacts } from '../../../../lib/core/problems/variable-changes.ts'
+import type { ChangeFacts, ChannelFacts, NodeFacts } from '../../../../lib/core/problems/facts.ts'
+import { listProblems } from '../../../../lib/core/problems/list.ts'
+import { findTrial } from '../../../../lib/core/problems/variables.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import {
   decodeStatusReport,
@@ -17,7 +17,7 @@ const releases = [
   { release: 'one', label: '1.0.0', hasSelector: false }
 ]
 const rollback = { release: 'three', label: '1.0.0', hasSelector: false, rollsBack: 'two' }
-const open = { release: 'two', outcome: null, retrying: new Set<string>() }
+const open = { release: 'two', outcome: null, passes: 1, retrying: new Set<string>() }
 const errors = { outcome: 'failed', count: 20, requests: 100, spanMs: MINUTE, usualPpm: 0 }
 
 const seen = (result: string, forMs: number, ageMs = 0, runningMs: number | null = null) => ({
@@ -52,7 +52,40 @@ test('a release works only if its canary has succeeded while the old version fai
   t.is(hint({ ...works, ageMs: 20 * SECOND }), logs, 'so is its report')
   t.is(hint(seen('works', 3 * SECOND)), logs, 'it has worked only since the failure has ended')
   t.is(hint(seen('passes', HOUR)), logs, 'a probe says nothing about requests')
-  t.is(hint({}), 'if 2.0.0 works, to give it to every node: ota-publish widen two --all')
+  t.is(hint({}), logs, 'it has seen nothing')
+  const { text, hints } = problemOf([old, nodeOn('two', works)], {
+    rollout: { ...open, passes: 0 }
+  })
+  t.alike(hints, [logs, 'if 2.0.0 works, to give it to every node: ota-publish widen two --all'])
+  t.ok(
+    text.endsWith('they succeed on 2.0.0 so far'),
+    'until it has passed, that is only a measurement'
+  )
+})
+
+const spreads = (...nodes: NodeFacts[]): boolean =>
+  listProblems({
+    channels: [{ channel: 'stable', releases, rollout: open, inService: null, nodes }]
+  })
+    .flatMap(({ remedies }) => remedies)
+    .some(({ kind }) => kind === 'widen-all')
+
+test('no command spreads a release against which any node has seen something', (t) => {
+  const fails = seen('fails', 20 * SECOND, 5 * SECOND)
+  const [old, works] = [failing('one', fails), nodeOn('two', seen('works', HOUR, 5 * SECOND))]
+  const back = { target: 'two', state: 'waiting' }
+  const doubts: Record<string, NodeFacts> = {
+    leaving: failing('one', { ...fails, ...back, state: 'rolling-back' }, 'c'),
+    crashed: nodeOn('one', { ...back, faults: { unexplained: { release: 'two' } } }, 'c'),
+    rejected: nodeOn('one', { ...back, reason: statusReason('operator', '') }, 'c'),
+    failed: nodeOn('one', { ...back, state: 'failed' }, 'c'),
+    asking: { ...works, key: 'c', faults: { finding: { state: 'hold', text: 'memory rose' } } }
+  }
+  t.ok(spreads(old, works, nodeOn('one', back, 'c')))
+  for (const [name, node] of Object.entries(doubts)) t.absent(spreads(old, works, node), name)
+  t.absent(spreads(doubts['leaving']!, works), 'its errors are not those of the old version')
+  const both = problemOf([doubts['leaving']!, failing('two', fails)])
+  t.ok(both.text.includes('fail on 2.0.0 while it rolls back'), 'nor are they an outage')
 })
 
 const offers = (forMs: number) =>

@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { emptyErrorWatch, watchErrors } from '../../../../lib/core/problems/error-rise.ts'
+import { emptyErrorWatch, watchErrors } from '../../../../lib/core/problems/observation.ts'
 import type { RouteCounts } from '../../../../lib/core/records/measurement.ts'
 import { emptyRoute, emptySample } from '../../../../lib/core/rollout/analysis/sample.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'

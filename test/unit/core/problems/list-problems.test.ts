@@ -1,8 +1,8 @@
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { ChannelFacts, NodeFacts } from '../../../../lib/core/problems/facts.ts'
-import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
-import { nameNodes } from '../../../../lib/core/problems/name-nodes.ts'
+import { listProblems } from '../../../../lib/core/problems/list.ts'
+import { nameNodes } from '../../../../lib/core/problems/wording.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 
@@ -16,7 +16,12 @@ function channelOf(outcome: Outcome, nodes: readonly NodeFacts[]): ChannelFacts 
       { release: 'two', label: '2.0.0', hasSelector: false },
       { release: 'one', label: '1.0.0', hasSelector: false }
     ],
-    rollout: { release: 'two', outcome, retrying: new Set(['retrying']) },
+    rollout: {
+      release: 'two',
+      outcome,
+      passes: 1,
+      retrying: new Set(nodes.some(({ key }) => key === 'retrying') ? ['retrying'] : [])
+    },
     inService: { release: outcome === 'completed' ? 'two' : 'one', forMs: Infinity },
     nodes
   }
@@ -59,14 +64,19 @@ test('a healthy fleet has no problems, during a rollout or after it', (t) => {
   t.alike(list('completed', makeRow('app', { kind: 'library' })), [], 'users update when they like')
 })
 
+const seen = (result: string) => ({
+  observation: { result, forMs: MINUTE, ageMs: 0, runningMs: null, variablesMs: null }
+})
+
 test('the command for risen errors depends on which versions have them', (t) => {
-  const [old, canary] = [makeRow('a', { faults: errors(200) }), makeRow('b', upgraded)]
+  const old = makeRow('a', { faults: errors(200), ...seen('fails') })
+  const canary = makeRow('b', { ...upgraded, ...seen('works') })
   const commands = (outcome: Outcome, ...nodes: readonly NodeFacts[]) =>
     list(outcome, ...nodes).map((line) => line.split(' | ')[1])
   t.alike(list(null, old, canary), [
-    'a: 100.0 % of requests fail on 1.0.0 (200 of 200 in 1 min; usually 0.1 %) | ota-publish widen two --all'
+    'a: 100.0 % of requests fail on 1.0.0 (200 of 200 in 1 min; usually 0.1 %); they succeed on 2.0.0 so far | ota-publish widen two --all'
   ])
-  const failing = { ...canary, faults: errors(20) }
+  const failing = makeRow('b', { ...upgraded, faults: errors(20) })
   t.alike(
     commands(null, old, failing),
     ['ota-publish logs a', 'ota-publish logs a', 'ota-publish logs b'],
@@ -98,11 +108,14 @@ test('a node is listed while it observes the old version after crashes', (t) => 
 
 test('a canary is listed from its regression until the release is aborted', (t) => {
   const back = makeRow('a', { rates, faults: regression('retrying') })
-  const line = 'a: rolled back from 2.0.0, and will try it again: errors 0.0 % → 33.3 %'
+  const line = 'a: rolled back from 2.0.0: errors 0.0 % → 33.3 %'
   t.alike(list(null, back), [`${line} | ota-publish why a`])
   t.ok(list(null, makeRow('a', { rates }))[0]?.includes('from 2.0.0: errors'), 'an older node')
   const checking = makeRow('a', { faults: regression('verifying') })
-  t.ok(list(null, checking)[0]?.includes('and is checking the previous version'), 'no promise yet')
+  t.ok(
+    list(null, checking)[0]?.startsWith('a: rolled back from 2.0.0 |'),
+    'it promises no further attempt'
+  )
   const again = makeRow('a', { ...upgraded, state: 'trial', faults: regression('measuring', 2) })
   t.ok(list(null, again)[0]?.startsWith('a: is trying 2.0.0 again after a rollback'))
   t.ok(list(null, makeRow('retrying'))[0]?.includes('rolled back from 2.0.0'), 'after a crash')
@@ -177,6 +190,44 @@ test('the worst problem comes first', (t) => {
   )
 })
 
+const shown = (...nodes: readonly NodeFacts[]) =>
+  listProblems({ channels: [channelOf('completed', nodes)] })
+    .filter(({ explainedBy }) => explainedBy === undefined)
+    .map(({ node, text }) => `${node?.name}: ${text}`)
+
+const failedWith = (name: string, code: string) =>
+  makeRow(name, { state: 'failed', reason: statusReason(code, name) })
+
+test('one incident is one entry, which names the other nodes with their figures', (t) => {
+  const nodes = [20, 60, 100, 40, 30].map((count, index) =>
+    makeRow(`n${index}`, { ...upgraded, faults: errors(count) })
+  )
+  t.alike(shown(...nodes), [
+    'n0: 10.0 % of requests fail on 2.0.0 (20 of 200 in 1 min; usually 0.1 %); also on n2 (50.0 %), n1 (30.0 %), n3 (20.0 %) and 1 more'
+  ])
+  t.is(
+    listProblems({ channels: [channelOf('completed', nodes)] }).length,
+    5,
+    'programs get each node'
+  )
+  const measured = makeRow('a', {
+    ...upgraded,
+    faults: { ...errors(60), ...regression('regressed') }
+  })
+  t.is(shown(measured).length, 1, 'the analysis finds the same errors')
+  const [crash, other, probe] = [
+    ['a', 'CRASH_LOOP'],
+    ['b', 'CRASH_LOOP'],
+    ['c', 'HEALTH_FAILED']
+  ].map(([name, code]) => failedWith(name!, code!))
+  t.alike(shown(crash!, other!, probe!), [
+    'a: 2.0.0 failed: a (CRASH_LOOP); also on b',
+    'c: 2.0.0 failed: c (HEALTH_FAILED)'
+  ])
+  const unanswered = { errors: { ...errors(60).errors, outcome: 'unanswered' } }
+  t.is(shown(nodes[0]!, makeRow('b', { ...upgraded, faults: unanswered })).length, 2, 'two causes')
+})
+
 test('a reader adds the names that a text lacks', (t) => {
   const names = new Map([['b59jro6e', 'web-1']])
   const named = 'waiting for web-1 (b59jro6e), ybndrfg8 to report'
@@ -186,7 +237,7 @@ test('a reader adds the names that a text lacks', (t) => {
 
 test('errors during a rollback are not blamed on the version that it returns to', (t) => {
   const node = makeRow('web', { release: 'one', state: 'rolling-back', faults: errors(60) })
-  t.ok(list(null, node)[0]?.includes('of requests fail while it rolls back'))
+  t.ok(list(null, node)[0]?.includes('of requests fail on 2.0.0 while it rolls back'))
 })
 
 test('a member that is too old to answer is to be upgraded, not revoked', (t) => {
@@ -227,6 +278,18 @@ test('crashes that have cost the quorum stay listed while the node runs that rel
     list('completed', makeRow('a', { ...upgraded, faults }))[0]?.includes('2.0.0 has crashed on 3')
   )
   t.alike(list('aborted', makeRow('a', { release: 'one', faults })), [])
+})
+
+test('a hint calls a member by its name, and widens nothing if every member has the release', (t) => {
+  const faults = { canary: { forMs: 2 * MINUTE, members: [{ key: 'abcdefgh', state: 'silent' }] } }
+  const channel = channelOf(null, [makeRow('a', { ...upgraded, faults })])
+  const names = new Map([['abcdefgh', 'm4']])
+  const { remedies } = listProblems({ channels: [{ ...channel, names }] })[0]!
+  t.ok(remedies[0]!.purpose.startsWith('start or reconnect m4,'))
+  t.alike(
+    remedies.map(({ kind }) => kind),
+    ['node-status', 'revoke', 'abort']
+  )
 })
 
 test('a canary without peers names its own link, and not the other members', (t) => {
@@ -291,7 +354,7 @@ test('when both versions fail, the problem names the new release first', (t) => 
   const stuck = { state: 'failed', reason, faults: { unexplained: { release: 'two' } } }
   const textOn = (release: string) =>
     list(null, makeRow('a', { ...stuck, release }))[0]?.split(': ')[1]
-  t.is(textOn('one'), '2.0.0 failed, and so does the previous version 1.0.0')
+  t.is(textOn('one'), 'has left 2.0.0, but the previous version 1.0.0 does not work')
   t.is(textOn('two'), '2.0.0 failed and is still installed')
 })
 

@@ -2,7 +2,7 @@ import test from 'brittle'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import { problemLines } from '../../../../lib/cli/shared/problem-rows.ts'
 import type { ChannelFacts, NodeFacts } from '../../../../lib/core/problems/facts.ts'
-import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
+import { listProblems } from '../../../../lib/core/problems/list.ts'
 import { findServiceError } from '../../../../lib/daemon/status/service-error.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
@@ -32,19 +32,16 @@ const failing = (name: string, release = 'one', outage = refused) =>
     faults: { errors, processes: [worker, { ...worker, name: 'mail', state: 'unstable' }], outage }
   })
 
-test('an outage during a rollout is one problem, with the error and what follows', (t) => {
+test('an outage during a rollout is one problem, with the error', (t) => {
   const stuck = makeRow('a', {
     state: 'failed',
     reason: statusReason('TAKE_BACK_FAILED', 'the rollback failed'),
     faults: { unexplained: { release: 'two' }, outage: { ...refused, release: 'two' } }
   })
-  for (const [canary, next] of [
-    [stuck, 'will be tried again'],
-    [failing('a', 'two'), 'is still being judged']
-  ] as const) {
+  for (const canary of [stuck, failing('a', 'two')]) {
     const nodes = [canary, failing('b'), failing('c')]
     t.alike(shown(null, ...nodes), [
-      `PROBLEM  both 2.0.0 and the previous version fail on a, b, c, with "ECONNREFUSED, port 5432", as in an outage; 2.0.0 is not blamed, and ${next}`
+      `PROBLEM  both 2.0.0 and the previous version fail on a, b, c, with "ECONNREFUSED, port 5432", as in an outage; 2.0.0 is not blamed`
     ])
     const rest = problemsOf(null, ...nodes).slice(1)
     t.alike(new Set(rest.map(({ node }) => node?.name)), new Set(['a', 'b', 'c']), 'for programs')

@@ -1,8 +1,8 @@
 // Whether a rollout goes on by itself, and which command is recommended if it does not.
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
-import type { OutlookFacts, OutlookNode } from '../../../../lib/core/problems/outlook-facts.ts'
+import { listProblems } from '../../../../lib/core/problems/list.ts'
+import type { OutlookFacts, OutlookNode } from '../../../../lib/core/problems/outlook-waits.ts'
 import { outlookOf } from '../../../../lib/core/problems/outlook.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
@@ -48,25 +48,76 @@ const failed = makeRow('a', { state: 'failed', reason: statusReason('CRASH_LOOP'
 const held = (name: string) => makeRow(name, { state: 'held', reason: statusReason('hold', '') })
 const nextStep = (action: 'report' | 'retry', nodes = named('a')) =>
   ({ kind: 'nodes', action, nodes }) as const
-const waits = (what: string) => [`v2 goes on by itself: it waits for ${what}`]
+const goesOn = (what: string) => [`v2 goes on by itself: it waits for ${what}`]
+const waits = (what: string) => [`v2 waits for ${what}`]
 
 test('a rollout that has ended has no outlook', (t) => {
   for (const state of ['completed', 'aborted', 'ended']) t.alike(say({ state }), [])
 })
 
 test('the usual course names the awaited nodes', (t) => {
-  t.alike(say({}), waits('a canary to install it'))
+  t.alike(say({}), goesOn('a canary to install it'))
   const next = nextStep('report', { ...named('a'), names: ['a (12345678)'] })
-  t.alike(say({ nodes: [canary()], canaries: 1, next }), waits('a to pass it'))
+  t.alike(say({ nodes: [canary()], canaries: 1, next }), goesOn('a to pass it'))
   const closed = makeRow('a', { reason: statusReason('window', '') })
-  t.alike(say({ state: 'hold', nodes: [closed] }), waits('the next maintenance window of a'))
+  t.alike(say({ state: 'hold', nodes: [closed] }), goesOn('the next maintenance window of a'))
+})
+
+test('a rollout goes on by itself only on nodes that can, and without a later approval', (t) => {
+  const usual = { nodes: [canary(), makeRow('b')], canaries: 1, next: nextStep('report') }
+  const errors = { outcome: 'failed', count: 9, requests: 90, spanMs: MINUTE, usualPpm: 0 }
+  const doubts: Record<string, Changes> = {
+    lost: { nodes: [makeRow('b')] },
+    revoked: { nodes: [canary({ reason: statusReason('revoked', '') })] },
+    failing: { nodes: [canary({ faults: { errors } })] },
+    approval: { stages: 3, approvedStage: 2 }
+  }
+  for (const [name, doubt] of Object.entries(doubts))
+    t.alike(say({ ...usual, ...doubt }), waits('a to pass it'), name)
+  t.alike(say({ ...usual, stages: 3, approvedStage: 2, stage: 2 }), goesOn('a to pass it'))
+  t.alike(say({ waits: [{ kind: 'cannot-run', nodes: named('a') }], ageMs: 9 * MINUTE }), [
+    'v2 cannot go on yet: it cannot run on a; it was published 9 min ago'
+  ])
+})
+
+test('a brake needs a person, who learns who set it and why', (t) => {
+  const text = 'braked by ben ("it loses writes"), 23 h left'
+  for (const isLastStep of [true, undefined])
+    t.alike(
+      say({ state: 'hold', waits: [{ kind: 'brake', text }], ...(isLastStep && { isLastStep }) }),
+      [
+        `v2 needs a person: it is ${text}; the rollout then continues, unless it is aborted`,
+        'ota-publish abort two',
+        'ota-publish resume two'
+      ]
+    )
+})
+
+test('an outage pages nobody however long it lasts, and has its duration', (t) => {
+  const observation = {
+    result: 'fails',
+    forMs: 90 * MINUTE,
+    ageMs: 0,
+    runningMs: null,
+    variablesMs: null
+  }
+  const nodes = [
+    makeRow('a', { ageMs: 0, observation, faults: { outage: { release: 'two', error: '' } } })
+  ]
+  for (const state of ['filling', 'stalled'])
+    t.alike(say({ state, canaries: 1, nodes }), waits('the outage to end, for 1.5 h so far'))
+})
+
+test('nodes with one name are told apart by their keys', (t) => {
+  const nodes = ['k1', 'k2'].map((key) => ({ ...failed, key, name: 'vm' }))
+  t.is(say({ state: 'halted', nodes })[0], 'v2 needs a person: it failed on vm (k1), vm (k2)')
 })
 
 test('members that have started it are awaited, until their results are overdue', (t) => {
   const unpassed = { canaries: 2, waits: [{ kind: 'unpassed', nodes: named('b', 'c') }] } as const
   t.alike(say(unpassed), waits('one of b, c to pass it, before more nodes install it'))
   t.alike(say({ ...unpassed, state: 'stalled' }), [
-    'v2 needs a person: the members b, c have started it, and none has passed',
+    'v2 needs a person: no further node starts it until it has passed on one of b, c',
     'ota-publish nodes',
     'ota-publish abort two',
     'ota-publish widen two'
@@ -78,7 +129,7 @@ test('a reading is awaited, until the result is overdue', (t) => {
   const timing = { runningMs: MINUTE, handoverMs: null, readingGapMs: null, rises }
   const awaits = { kind: 'metrics', requests: 0, needed: 0, leftMs: null }
   const facts = { canaries: 1, nodes: [canary({ pace: { requestsPerHour: 0, awaits, timing } })] }
-  t.alike(say(facts), waits('the metric height to rise on a'))
+  t.alike(say(facts), waits('the metric height to rise on a, for 1 min so far'))
   t.alike(say({ ...facts, state: 'stalled' }).slice(0, 2), [
     'v2 needs a person: the metric height has not risen on a',
     'ota-publish nodes'
@@ -100,14 +151,17 @@ const waiting = (forMs: number, state: string) => {
 
 const losing = (forMs: number, state: string, changes: Changes = {}) => {
   const nodes = [canary({ faults: { canary: { forMs, members: [{ key: 'bbbbbbbb', state }] } } })]
-  return say({ nodes, canaries: 1, next: nextStep('report'), ...changes })
+  return say({ nodes: [...nodes, makeRow('c')], canaries: 1, next: nextStep('report'), ...changes })
 }
 
 test('a canary that has lost a member waits for that member, and the first hint is about it', (t) => {
   const needs =
     'v2 needs a person: other members have been unavailable since a installed it, and it waits until they are back'
   const others = ['ota-publish abort two', 'ota-publish widen two --all']
-  t.alike(losing(70 * SECOND, 'silent'), waits('the members that have become unavailable'))
+  t.alike(
+    losing(70 * SECOND, 'silent'),
+    waits('the members that have become unavailable, for 1 min so far')
+  )
   t.alike(losing(3 * MINUTE, 'silent'), [
     needs,
     'ota-node status',
@@ -115,17 +169,22 @@ test('a canary that has lost a member waits for that member, and the first hint 
     ...others
   ])
   const obstacle = { kind: 'finding', nodes: named('a'), finding: null, hasStatus: true } as const
-  t.alike(losing(40 * SECOND, 'down', { waits: [obstacle] }), waits('a to pass it'), 'an election')
+  t.alike(
+    losing(40 * SECOND, 'down', { waits: [obstacle] }),
+    waits('a to pass it, before more nodes install it'),
+    'an election'
+  )
   t.alike(losing(MINUTE, 'down', { waits: [obstacle] }), [
     needs,
+    others[0],
     'ota-publish why bbbbbbbb',
-    ...others
+    others[1]
   ])
 })
 
 test('a group that cannot move needs a person once a restart would be over', (t) => {
   t.alike(waiting(10 * SECOND, 'silent'), waits('b'))
-  t.alike(waiting(5 * MINUTE, 'restarting'), waits('b'))
+  t.alike(waiting(5 * MINUTE, 'restarting'), waits('b, for 5 min so far'))
   t.alike(waiting(5 * MINUTE, 'silent'), [
     'v2 needs a person: too many members are unavailable for another one to stop its app',
     'ota-node status',
@@ -185,7 +244,7 @@ test('a pause or an approval is ended only if nothing points at the release', (t
       isLastStep: true,
       waits: [obstacle],
       nodes: [canary()]
-    })[0]?.includes('by itself')
+    })[0]?.includes('needs a person') === false
   )
 })
 
@@ -282,8 +341,7 @@ test('a finding is not about the version to which its node is rolling back', (t)
 
 const causeOf = (node: OutlookNode) => {
   const { outlook, problems } = look({ nodes: [node], canaries: 1 })
-  const { severity, text = '' } = problems.find(({ kind }) => kind === 'outage') ?? {}
-  return [severity, outlook?.cause, text.includes('tried again')]
+  return [problems.find(({ kind }) => kind === 'outage')?.severity, outlook?.cause]
 }
 
 test('a rollout waits for an outage only if a node does', (t) => {
@@ -295,13 +353,13 @@ test('a rollout waits for an outage only if a node does', (t) => {
     risenRoute: null,
     compared: null
   }
-  t.alike(causeOf(canary({ faults: { diagnosis } })), ['critical', 'nodes', false])
-  t.alike(causeOf(makeRow('a', { faults: { diagnosis } })), ['critical', 'outage', true])
+  t.alike(causeOf(canary({ faults: { diagnosis } })), ['critical', 'nodes'])
+  t.alike(causeOf(makeRow('a', { faults: { diagnosis } })), ['critical', 'outage'])
 })
 
 test('a wait without words of its own is quoted', (t) => {
   t.alike(say({ state: 'hold', waits: [{ kind: 'established-pass' }] }), [
-    'v2 goes on by itself: it has to wait (only new nodes have reported success)'
+    'v2 cannot go on yet: only new nodes have reported success'
   ])
   const overdue = { kind: 'overdue', nodes: named('a') } as const
   t.is(

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
+import { listProblems } from '../../../../lib/core/problems/list.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 

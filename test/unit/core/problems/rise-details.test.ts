@@ -1,13 +1,14 @@
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { emptyErrorWatch, watchErrors } from '../../../../lib/core/problems/error-rise.ts'
 import {
   describeRise,
+  emptyErrorWatch,
   followRecovery,
   followRise,
-  noRiseDetails
-} from '../../../../lib/core/problems/rise-details.ts'
-import { describeRoute } from '../../../../lib/core/problems/route-text.ts'
+  noRiseDetails,
+  watchErrors
+} from '../../../../lib/core/problems/observation.ts'
+import { describeRoute } from '../../../../lib/core/problems/wording.ts'
 import type { RouteCounts } from '../../../../lib/core/records/measurement.ts'
 import { sampleBetween } from '../../../../lib/core/rollout/analysis/sample.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import type { NodeFacts } from '../../../../lib/core/problems/facts.ts'
-import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
+import { listProblems } from '../../../../lib/core/problems/list.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 

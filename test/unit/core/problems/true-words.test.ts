@@ -3,7 +3,7 @@ import test from 'brittle'
 import { problemLines } from '../../../../lib/cli/shared/problem-rows.ts'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import type { ChannelFacts, NodeFacts } from '../../../../lib/core/problems/facts.ts'
-import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
+import { listProblems } from '../../../../lib/core/problems/list.ts'
 import type { Diagnosis } from '../../../../lib/core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../../lib/core/records/node-faults.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
@@ -39,7 +39,7 @@ const over = { worksAgain: true, shared: { release: 'two', isOngoing: false, awa
 test('after an outage, a second attempt is no alarm, and still names the outage', (t) => {
   t.is(
     linesOf(nodeWith(over, retry))[0],
-    'problem both 2.0.0 and the previous version were affected on a, as in an outage; the app works again; 2.0.0 is not blamed, and is being judged again'
+    'problem both 2.0.0 and the previous version were affected on a, as in an outage; the app works again; 2.0.0 is not blamed'
   )
   const older = makeRow('a', { release: 'two', target: 'two', faults: retry })
   t.is(linesOf(older)[0], 'problem a: is trying 2.0.0 again after a rollback')
@@ -94,7 +94,7 @@ test('a doubt names the slow route, on one version or on both', (t) => {
   const compared = { release: 'two', isInDoubt: true, route: slow }
   t.is(
     linesOf(nodeWith({ compared }))[0],
-    'problem a: 2.0.0 measures worse so far: slower on GET /products (p95 5 → 400 ms); it may still be warming up, and is measured for longer'
+    'problem a: 2.0.0 measures worse so far: slower on GET /products (p95 5 → 400 ms)'
   )
   const both = { regression: { state: 'outage', attempt: 1, finding: 'regression in p95 latency' } }
   const node = nodeWith({ compared: { ...compared, isInDoubt: false } }, both, { release: 'one' })
@@ -107,9 +107,9 @@ test('a doubt lasts while the node leaves the release, and promises no further m
   const compared = { release: 'two', isInDoubt: true, route: slow }
   const leaving = nodeWith({ compared }, {}, { release: 'one', state: 'rolling-back' })
   const doubt = 'problem a: 2.0.0 measures worse so far: slower on GET /products (p95 5 → 400 ms)'
-  t.is(linesOf(leaving)[0], `${doubt}; the node is rolling back`)
+  t.is(linesOf(leaving)[0], doubt)
   const aborted = { releases: [{ ...releases[0]!, isAborted: true }, releases[1]!] }
-  t.is(linesOf(nodeWith({ compared }), aborted)[0], `${doubt}; its signers have aborted it`)
+  t.is(linesOf(nodeWith({ compared }), aborted)[0], doubt)
 })
 
 const routeLines = (risenRoute: Diagnosis['risenRoute']) =>

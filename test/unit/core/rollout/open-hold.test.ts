@@ -12,7 +12,7 @@ import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { toShortZ32 } from '../../../../lib/core/trust/z32.ts'
 import { headUnder } from '../../../support/core/statements.ts'
 import { waitOfKind } from '../../../../lib/core/rollout/state/wait.ts'
-import { nextWiden } from '../../../../lib/core/problems/remedy.ts'
+import { nextWiden } from '../../../../lib/core/problems/problem.ts'
 
 function crashingFleet(
   preset: 'small' | 'short',

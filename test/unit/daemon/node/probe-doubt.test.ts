@@ -1,11 +1,11 @@
 // A node whose probes reach another instance reports no success, and nobody waits for it.
 import test from 'brittle'
 import { HOUR, SECOND } from '../../../../lib/core/base/units.ts'
-import { partsFault, withOtherCopyFirst } from '../../../../lib/core/problems/machine-problems.ts'
-import type { Subject } from '../../../../lib/core/problems/remedies.ts'
-import type { Problem } from '../../../../lib/core/problems/types.ts'
+import { listProblems } from '../../../../lib/core/problems/list.ts'
+import type { NodeFaults } from '../../../../lib/core/records/node-faults.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { withProbeDoubt } from '../../../../lib/daemon/node/decision-input.ts'
+import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 import { decodeResult } from '../../../../lib/core/evidence/reports/result.ts'
 
@@ -53,17 +53,19 @@ test('its own crashes and other faults are left as they are', (t) => {
   t.is(withProbeDoubt(null, [{ part: 'tcp', number: 1, code: 'EADDRINUSE' }]), null)
 })
 
+const remediesOf = (faults: NodeFaults) => {
+  const nodes = [makeRow('a', { faults })]
+  const channel = { channel: 'stable', releases: [], rollout: null, inService: null, nodes }
+  const [problem] = listProblems({ channels: [channel], isLocal: true })
+  return problem!.remedies.map((one) => JSON.stringify(one))
+}
+
 test('the first hint is to stop the other copy, and the second to name another port', (t) => {
   const parts = [{ part: 'probe', number: 5001, code: 'EADDRINUSE', listener: 'api' }]
-  const subject = { node: { faults: { parts } }, isLocal: true } as unknown as Subject
-  const [first, second] = (partsFault(subject)?.remedies ?? []).map((one) => JSON.stringify(one))
+  const [first, second] = remediesOf({ parts })
   t.ok(first?.includes('to stop the other copy'), first)
   t.ok(second?.includes('--listen'), second)
-  const crashing = { kind: 'no-app', remedies: [] } as unknown as Problem
-  t.is(
-    JSON.stringify(withOtherCopyFirst(subject, crashing).remedies[0]),
-    first,
-    'also in a crash loop'
-  )
-  t.is(withOtherCopyFirst({ node: {} } as Subject, crashing), crashing)
+  const app = { health: 'failing', forMs: 0 }
+  t.is(remediesOf({ parts, app })[0], first, 'also in a crash loop')
+  t.not(remediesOf({ app })[0], first)
 })

@@ -1,7 +1,7 @@
 // From a reading that fails to the list of problems on a publisher.
 import test from 'brittle'
 import { SECOND } from '../../../../lib/core/base/units.ts'
-import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
+import { listProblems } from '../../../../lib/core/problems/list.ts'
 import type { NodeFaults } from '../../../../lib/core/records/node-faults.ts'
 import {
   decodeStatusReport,

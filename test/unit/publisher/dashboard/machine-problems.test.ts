@@ -3,8 +3,7 @@ import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
-import { lostServers, unheardFleet } from '../../../../lib/core/problems/silence.ts'
+import { listProblems, lostServers, unheardFleet } from '../../../../lib/core/problems/list.ts'
 import { statusBodyBytesMax } from '../../../../lib/core/records/frames/status.ts'
 import {
   decodeStatusReport,
@@ -25,7 +24,7 @@ import {
   makeRow
 } from '../../../support/publisher/dashboard/samples.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
-import { remedy } from '../../../../lib/core/problems/remedy.ts'
+import { remedy } from '../../../../lib/core/problems/problem.ts'
 
 const nowMs = 1_760_000_000_000
 const key = new Uint8Array(32)

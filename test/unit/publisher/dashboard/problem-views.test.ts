@@ -3,7 +3,7 @@ import test from 'brittle'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
 import { nodeTable } from '../../../../lib/cli/publish/output/nodes.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
-import type { Problem } from '../../../../lib/core/problems/types.ts'
+import type { Problem } from '../../../../lib/core/problems/problem.ts'
 import { statusBodyBytesMax } from '../../../../lib/core/records/frames/status.ts'
 import {
   decodeStatusReport,

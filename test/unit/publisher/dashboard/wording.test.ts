@@ -5,7 +5,7 @@ import { Output } from '../../../../lib/cli/shared/output.ts'
 import { shownProcessName, withNodeName } from '../../../../lib/publisher/dashboard/page/wording.ts'
 import { planValues } from '../../../../lib/publisher/drafts/read-plan.ts'
 import { makeFleet, makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
-import { remedy } from '../../../../lib/core/problems/remedy.ts'
+import { remedy } from '../../../../lib/core/problems/problem.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
 

@@ -4,8 +4,8 @@ import { countLine, serviceNames } from '../../../../lib/cli/publish/output/node
 import { problemLines } from '../../../../lib/cli/shared/problem-rows.ts'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
-import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
-import { problemId } from '../../../../lib/core/problems/types.ts'
+import { listProblems } from '../../../../lib/core/problems/list.ts'
+import { problemId } from '../../../../lib/core/problems/problem.ts'
 import { statusBodyBytesMax } from '../../../../lib/core/records/frames/status.ts'
 import {
   decodeStatusReport,

@@ -10,7 +10,7 @@ import { asCheckedRollback } from '../../../../lib/core/rollout/plan/immediate-p
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { findStoredRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { UnresolvedFindings } from '../../../../lib/core/problems/unresolved-findings.ts'
+import { UnresolvedFindings } from '../../../../lib/core/problems/outlook-waits.ts'
 import type { NodeFaults } from '../../../../lib/core/records/node-faults.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'

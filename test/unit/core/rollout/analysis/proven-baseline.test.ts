@@ -1,7 +1,7 @@
 /** What a release is compared with in an incident, and after a release that has not been proven. */
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
-import { watchErrors, emptyErrorWatch } from '../../../../../lib/core/problems/error-rise.ts'
+import { watchErrors, emptyErrorWatch } from '../../../../../lib/core/problems/observation.ts'
 import * as json from '../../../../../lib/core/records/json-format.ts'
 import { unmatchedRoute } from '../../../../../lib/core/records/measurement.ts'
 import { noPrecedent } from '../../../../../lib/core/rollout/analysis/analysis.ts'

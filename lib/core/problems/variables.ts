@@ -1,16 +1,91 @@
-/** Finds the change that a node's trouble has followed: new variables, or the switch to its version. */
+/**
+ * Which change of a channel's variables each node has, and whether its trouble has followed that change
+ * or a switch of versions. It knows the names of variables, and no values.
+ */
 import { listFirst } from '../base/format-text.ts'
 import { MINUTE, SECOND } from '../base/units.ts'
-import type { ChannelFacts, NodeFacts } from './facts.ts'
-import { worksAgain } from './observation.ts'
-import { isFailing } from './old-version-failure.ts'
+import { changeRef, isConfirmation } from '../trust/state/variable-changes.ts'
+import { judgedChanges, type FleetView } from '../variables/current.ts'
+import type { Verdict } from '../variables/verdict.ts'
 import {
-  changesOnTrial,
-  describeTrial,
-  hasChange,
-  namesOf,
-  type ChangeFacts
-} from './variable-changes.ts'
+  factsOf,
+  isFailing,
+  servingRelease,
+  worksAgain,
+  type ChangeFacts,
+  type NodeVariables,
+  type ChannelFacts,
+  type NodeFacts
+} from './facts.ts'
+
+const namedVariablesMax = 5
+
+/** Oldest first. */
+export function changeFacts(fleet: FleetView, channel: string): readonly ChangeFacts[] {
+  return judgedChanges(fleet, channel)
+    .filter(({ known }) => !isConfirmation(known))
+    .map(({ known, verdict }) => ({
+      ref: changeRef(known).slice(0, 16),
+      names: known.body.edits.map(({ name }) => name),
+      issuedMs: known.body.head.issuedMs,
+      ageMs: fleet.nowMs - known.body.head.issuedMs,
+      verdict
+    }))
+}
+
+export function hasChange(own: NodeVariables | undefined, { ref }: ChangeFacts): boolean {
+  return own?.changes.some((one) => one.startsWith(ref)) === true
+}
+
+/**
+ * A node takes all changes that have passed, and else the oldest without a verdict. If there is neither,
+ * it is leaving one that has failed, or has got an open one with its first install.
+ */
+function changesOnTrial(
+  own: NodeVariables | undefined,
+  changes: readonly ChangeFacts[]
+): readonly ChangeFacts[] {
+  if (own?.state !== 'trying') return []
+  const newest = changes.findLastIndex((one) => hasChange(own, one))
+  const having = (verdict: Verdict | null, all: typeof changes = changes.slice(newest + 1)) =>
+    all.filter((one) => one.verdict === verdict)
+  const choices = [
+    having('passed'),
+    having(null).slice(0, 1),
+    having('failed').slice(-1),
+    having(null, changes)
+  ]
+  return choices.find(({ length }) => length > 0) ?? []
+}
+
+function variableNames(changes: readonly ChangeFacts[]): readonly string[] {
+  return [...new Set(changes.flatMap(({ names }) => names))]
+}
+
+export interface VariablesTrial {
+  readonly names: readonly string[]
+  /** Whether the values have failed, and the previous ones are coming back. */
+  readonly isReverting: boolean
+}
+
+export function describeTrial({ names, isReverting }: VariablesTrial): string {
+  const list = listFirst(names, namedVariablesMax)
+  return isReverting
+    ? `going back to the previous ${names.length === 1 ? 'value' : 'values'} of ${list}`
+    : `${names.length === 1 ? 'a new value' : 'new values'} of ${list} on trial`
+}
+
+/** The trial that a channel's nodes are in, with their names. Null if there is none. */
+export function findTrial(
+  nodes: readonly { readonly name: string; readonly variables?: NodeVariables }[],
+  changes: readonly ChangeFacts[]
+): (VariablesTrial & { readonly nodes: readonly string[] }) | null {
+  const trying = nodes.filter(({ variables }) => changesOnTrial(variables, changes).length > 0)
+  const tried = trying.flatMap(({ variables }) => changesOnTrial(variables, changes))
+  if (tried.length === 0) return null
+  const isReverting = tried.every(({ verdict }) => verdict === 'failed')
+  return { names: variableNames(tried), isReverting, nodes: trying.map(({ name }) => name) }
+}
 
 /** A trouble that begins later than this after a change has probably another cause. */
 const followsMs = 30 * MINUTE
@@ -18,10 +93,9 @@ const followsMs = 30 * MINUTE
 const settledMs = 2 * MINUTE
 /** A node's clock and a signer's may differ by this much. */
 const skewMs = 2 * SECOND
-const namedMax = 5
 
-/** Since when the node has had its trouble, as an age. An older node does not say. */
-function troubleAgeMs({ observation, ageMs = 0 }: NodeFacts): number {
+/** How long ago the node's trouble began. */
+export function troubleAgeMs({ observation, ageMs = 0 }: NodeFacts): number {
   const isTroubled = observation?.result === 'fails' || observation?.result === 'unconfirmed'
   return ageMs + (isTroubled ? observation.forMs : 0)
 }
@@ -60,7 +134,9 @@ export function suspectedVariables(
   const [tried = []] = [earlier, changes]
     .map((list) => changesOnTrial(node.variables, list))
     .filter(({ length }) => length > 0)
-  const isShared = failsOnBoth(node) || nodes.some((one) => failsOnAnotherVersion(one, node))
+  const isShared =
+    failsOnBoth(node) ||
+    nodes.some((one) => servingRelease(one) !== servingRelease(node) && isFailing(one))
   const withinMs = isShared || node.faults?.outage?.error ? settledMs : followsMs
   const dated = (list: readonly ChangeFacts[], isLast: boolean): readonly ChangeFacts[] =>
     list.map((one) =>
@@ -79,19 +155,9 @@ export function suspectedVariables(
   return { changes: suspects, isOnTrial: onTrial.length > 0 }
 }
 
-/** The failures of a node that rolls back are still those of the version which it leaves. */
-function failsOnAnotherVersion(other: NodeFacts, node: NodeFacts): boolean {
-  const isLeaving = [other, node].some(({ state }) => state === 'rolling-back')
-  return other.release !== node.release && isFailing(other) && !isLeaving
-}
-
 /** Whether the node has switched between the change and its trouble, or a later release may have migrated the data. */
-function isVersionLater(
-  { releases, rollout }: ChannelFacts,
-  node: NodeFacts,
-  change: ChangeFacts
-): boolean {
-  const { issuedMs = 0 } = releases.find(({ release }) => release === rollout?.release) ?? {}
+function isVersionLater(channel: ChannelFacts, node: NodeFacts, change: ChangeFacts): boolean {
+  const { issuedMs = 0 } = factsOf(channel, channel.rollout?.release)
   const switchMs = switchAgeMs(node) ?? Infinity
   return issuedMs > change.issuedMs || (switchMs <= change.ageMs && switchMs >= troubleAgeMs(node))
 }
@@ -100,8 +166,8 @@ function isVersionLater(
 export function describeSuspects(suspected: SuspectedVariables | null): string {
   if (suspected === null) return ''
   const { changes, isOnTrial } = suspected
-  const names = namesOf(changes)
-  if (!isOnTrial) return `it began after a change of ${listFirst(names, namedMax)}`
+  const names = variableNames(changes)
+  if (!isOnTrial) return `it began after a change of ${listFirst(names, namedVariablesMax)}`
   const isReverting = changes.every(({ verdict }) => verdict === 'failed')
   return `${isReverting ? 'it is' : 'it has'} ${describeTrial({ names, isReverting })}`
 }

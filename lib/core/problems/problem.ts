@@ -1,4 +1,7 @@
-/** What a person can do about a problem, as data. The browser code shares its types. */
+/**
+ * A problem, the outlook of a rollout, and the commands that help, as they appear in JSON. The browser
+ * code shares these types.
+ */
 import { shellJoin } from '../base/format-text.ts'
 
 /** What anybody can run on a node's own machine. */
@@ -65,14 +68,11 @@ export function remedy(purpose: string, action: Action): Remedy {
 
 const onNode = (...words: readonly string[]): readonly string[] => ['ota-node', ...words]
 const publish = (...words: readonly string[]): readonly string[] => ['ota-publish', ...words]
-const shortId = (id: string): string => id.slice(0, 8)
+export const shortId = (id: string): string => id.slice(0, 8)
 
-function channelFlag(channel: string): readonly string[] {
-  return channel === 'stable' ? [] : ['--channel', channel]
-}
-
-function processFlag(name: string | undefined): readonly string[] {
-  return name === undefined ? [] : ['--process', name]
+/** Nothing if the value is missing, or is the flag's default. */
+function flag(name: string, value: string | number | undefined, usual?: string): readonly string[] {
+  return value === undefined || value === usual ? [] : [name, String(value)]
 }
 
 const fixedCommands = {
@@ -91,18 +91,24 @@ const fixedCommands = {
   'list-ports': ['ss', '-tulpn'],
   nodes: publish('nodes'),
   'renew-trust': publish('trust', 'propose'),
-  try: publish('try', 'DIR')
+  try: publish('try', 'DIR'),
+  rollback: publish('rollback'),
+  release: publish('release', 'DIR'),
+  'list-variables': publish('env', 'ls'),
+  'set-variable': publish('env', 'set', 'NAME', '--force')
 }
 
 function argvOf(action: Action): readonly string[] {
+  const release = 'release' in action ? shortId(action.release) : ''
+  const channel = 'channel' in action ? flag('--channel', action.channel, 'stable') : []
   // oxlint-disable-next-line typescript/switch-exhaustiveness-check -- `fixedCommands` has the rest.
   switch (action.kind) {
     case 'node-logs':
-      return onNode('logs', ...processFlag(action.process))
+      return onNode('logs', ...flag('--process', action.process))
     case 'node-apply':
-      return onNode('apply', shortId(action.release), '--now')
+      return onNode('apply', release, '--now')
     case 'node-clear':
-      return onNode('quarantine', 'clear', shortId(action.release), '--force')
+      return onNode('quarantine', 'clear', release, '--force')
     case 'node-stop-run':
       return onNode('stop-run', action.process)
     case 'node-listen':
@@ -113,43 +119,129 @@ function argvOf(action: Action): readonly string[] {
     case 'sign':
       return publish('sign', action.request)
     case 'logs':
-      return publish('logs', action.node, ...processFlag(action.process))
+      return publish('logs', action.node, ...flag('--process', action.process))
     case 'stop-command':
       return publish('stop-run', action.process, action.node)
     case 'stop-run':
       return publish('stop-run', action.process, '--channel', action.channel)
     case 'abort':
-      return publish('abort', shortId(action.release))
-    case 'resume': {
-      const flags = (action.exclude ?? []).flatMap((key) => ['--exclude', key])
-      return publish('resume', shortId(action.release), ...flags)
-    }
-    case 'widen': {
-      const flags = action.stage === undefined ? [] : ['--to', String(action.stage)]
-      return publish('widen', shortId(action.release), ...flags)
-    }
-    case 'widen-all':
-      return publish('widen', shortId(action.release), '--all')
-    case 'go-forward': {
-      const { release, channel } = action
-      return publish('rollback', '--to', shortId(release), '--force', ...channelFlag(channel))
-    }
-    case 'rollback':
-      return publish('rollback', ...channelFlag(action.channel))
-    case 'release':
-      return publish('release', 'DIR', ...channelFlag(action.channel))
-    case 'list-variables':
-      return publish('env', 'ls', ...channelFlag(action.channel))
-    case 'undo-variables':
+      return publish('abort', release)
+    case 'resume':
       return publish(
-        'env',
-        'undo',
-        ...(action.isForced ? ['--force'] : []),
-        ...channelFlag(action.channel)
+        'resume',
+        release,
+        ...(action.exclude ?? []).flatMap((key) => ['--exclude', key])
       )
-    case 'set-variable':
-      return publish('env', 'set', 'NAME', '--force', ...channelFlag(action.channel))
+    case 'widen':
+      return publish('widen', release, ...flag('--to', action.stage))
+    case 'widen-all':
+      return publish('widen', release, '--all')
+    case 'go-forward':
+      return publish('rollback', '--to', release, '--force', ...channel)
+    case 'undo-variables':
+      return publish('env', 'undo', ...(action.isForced ? ['--force'] : []), ...channel)
     default:
-      return fixedCommands[action.kind]
+      return [...fixedCommands[action.kind], ...channel]
   }
+}
+
+/** Worst first. Readers must expect further kinds. */
+export const problemKinds = [
+  'unheard',
+  'outage',
+  'lost',
+  'canary',
+  'no-app',
+  'errors',
+  'doubt',
+  'regression',
+  'reading',
+  'quorum',
+  'stalled',
+  'failed',
+  'process',
+  'waiting',
+  'disk',
+  'variables',
+  'settings',
+  'clock',
+  'parts',
+  'check',
+  'resources',
+  'egress',
+  'behind',
+  'trust'
+] as const
+export type ProblemKind = (typeof problemKinds)[number]
+
+export type Figure = { readonly value: number; readonly unit: 'ratio' | 'bytes' | 'seconds' }
+
+export type Problem = {
+  readonly kind: ProblemKind
+  /** `critical` if users are probably affected now. */
+  readonly severity: 'critical' | 'warning'
+  /** Each of these three is null if the problem does not concern a single one. */
+  readonly channel: string | null
+  readonly node: { readonly key: string; readonly name: string } | null
+  readonly release: string | null
+  /** The name of the worker or scheduled job that it concerns, if any. */
+  readonly process?: string
+  /** What is wrong, with its figure. It follows the node's name. It quotes nodes, so escape it. */
+  readonly text: string
+  readonly figure: Figure | null
+  /** The recommended command, and then its alternatives. Nodes choose no part of them but a process name. */
+  readonly remedies: readonly Remedy[]
+  /** The kind of another problem that stands for the same incident. Views show only that one. */
+  readonly explainedBy?: ProblemKind
+}
+
+/** Why a rollout needs a person. */
+export type NeedCause =
+  | 'failed'
+  | 'lost'
+  | 'rejected'
+  | 'number'
+  | 'paused'
+  | 'brake'
+  | 'trust'
+  | 'variables'
+  | 'question'
+  | 'approval'
+  | 'members'
+  | 'busy'
+  | 'operator'
+  | 'unpassed'
+  | 'reading'
+  | 'stalled'
+
+/** What a rollout waits for. `nodes` is the usual course of its plan. */
+export type WaitCause =
+  | 'nodes'
+  | 'answer'
+  | 'verdict'
+  | 'condition'
+  | 'planned'
+  | 'outage'
+  | 'reading'
+  | 'unpassed'
+  | 'members'
+  | 'operator'
+  | 'time'
+
+/** Whether an open rollout goes on by itself, waits for an unknown time, or needs a person. */
+export type Outlook = {
+  readonly needsPerson: boolean
+  /** Readers must expect further causes. */
+  readonly cause: NeedCause | WaitCause
+  /** It begins with the release's label. It quotes nodes, so escape it. */
+  readonly text: string
+  /** `text` without the label and the verdict, such as `it failed on web-3`. */
+  readonly reason: string
+  /** The recommended command, and then its alternatives. Empty unless it needs a person. */
+  readonly remedies: readonly Remedy[]
+}
+
+/** The same for as long as the problem lasts, while its text and figure change. */
+export function problemId({ kind, channel, node, release, process }: Problem): string {
+  return [kind, channel, node?.key, release, ...(process ? [process] : [])].join('/')
 }
