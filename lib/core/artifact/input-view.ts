@@ -6,7 +6,7 @@ import { decodeOtaJson } from '../records/ota-json/decode.ts'
 import { withSqliteFiles } from '../records/ota-json/state-sections.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
 import { applyExclusions, type Exclusions } from './exclude.ts'
-import { withPlainLinks } from './plain-links.ts'
+import { withPlainLinks } from './symlink-rules.ts'
 import { withPlainOtaJson } from './plain-ota-json.ts'
 
 /**

@@ -9,7 +9,7 @@ import {
   buildContentSequence,
   type ContentSequence
 } from './content-sequence.ts'
-import type { Chunk } from './chunk-table.ts'
+import type { Chunk } from './tree-head.ts'
 import type { Pack } from './pack.ts'
 
 interface LocalTree {

@@ -5,16 +5,16 @@ import { fileBytesMax, manifestBytesMax, pathBytesMax, treeEntriesMax } from '..
 import { memoize } from '../base/memoize.ts'
 import { MIB } from '../base/units.ts'
 import { hash } from '../trust/hash.ts'
-import { Refusals } from './refusals.ts'
-import { checkSymlinks } from './symlink-rules.ts'
 import {
+  ancestorFolders,
   badPath,
   checkPath,
   fileTooLarge,
   foldPathCase,
-  ancestorFolders,
-  pathFromBytes
+  pathFromBytes,
+  Refusals
 } from './path-rules.ts'
+import { checkSymlinks } from './symlink-rules.ts'
 import { ByteReader, ByteSink } from './byte-codec.ts'
 
 export type TreeEntry =

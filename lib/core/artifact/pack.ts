@@ -6,7 +6,7 @@ import type { Disk } from '../base/ports.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import { CoreHasher, leafHash } from './core-hasher.ts'
 import { compress, type Compressed, type Compressor } from './compression.ts'
-import { encodeHead, headBlocks } from './tree-head.ts'
+import { encodeHead, headBlocks, type Chunk } from './tree-head.ts'
 import { totalFileBytes, encodeManifest, treeDigest, type Manifest } from './manifest.ts'
 import { scanTree, type KnownHashes } from './scan.ts'
 import {
@@ -17,11 +17,15 @@ import {
   type ContentSequence,
   type FileContent
 } from './content-sequence.ts'
-import type { Chunk } from './chunk-table.ts'
-import { PackCache, type ChunkId, type EncodedChunk } from './pack-cache.ts'
-import { StampIndex } from './stamp-index.ts'
+import {
+  noCache,
+  PackCache,
+  StampIndex,
+  type ChunkId,
+  type EncodedChunk,
+  type WorkCache
+} from './work-cache.ts'
 import { TaskPool } from './task-pool.ts'
-import { noCache, type WorkCache } from './work-cache.ts'
 
 /** A packed folder: its digest, its core key and lazy access to its blocks. */
 export interface Pack {

@@ -1,17 +1,24 @@
-/** Packs an installed tree again, with as little work as the node's other data allows. */
-import { alloc, concat, toHex, type Bytes } from '../base/bytes.ts'
+/** Turns an installed tree back into the blocks of its core, compressed or plain. */
+import { alloc, concat, equal, toHex, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import type { Compressed } from './compression.ts'
 import { segmentsOf } from './content-sequence.ts'
 import { leafHash } from './core-hasher.ts'
-import { decodeIfSigned, type StoredTree } from './manifest.ts'
-import { PackCache, type ChunkId, type EncodedChunk } from './pack-cache.ts'
+import { decodeIfSigned, encodeManifest, treeDigest, type StoredTree } from './manifest.ts'
 import { hashesOf, packManifest, type Pack, type PackOptions } from './pack.ts'
+import { withPlainOtaJson } from './plain-ota-json.ts'
 import { scanTree } from './scan.ts'
-import { readHead, type TreeHead } from './tree-head.ts'
-import { noCache, type WorkCache } from './work-cache.ts'
 import { withShippedFiles } from './shipped-files.ts'
+import { readHead, type TreeHead } from './tree-head.ts'
+import {
+  noCache,
+  PackCache,
+  type ChunkId,
+  type EncodedChunk,
+  type WorkCache
+} from './work-cache.ts'
 
 export interface TreeToPack {
   readonly folder: string
@@ -95,4 +102,32 @@ class EarlierCore extends PackCache {
 /** A head has only the first eight bytes of each chunk's hash. */
 function shortId(id: Bytes): Bytes {
   return concat([id.subarray(0, 8), alloc(24)])
+}
+
+// A plain tree has the blocks of a tree core, but uncompressed. Any machine can read them from an
+// installed folder, without the encoder that the signed core needs.
+
+export interface PlainTree {
+  readonly blocks: number
+  /** Null beyond the last block. Throws `HASH_MISMATCH` if a file has changed. */
+  readonly block: (index: number) => Promise<Bytes | null>
+}
+
+/** Reads every file. Throws `BAD_TREE` or `HASH_MISMATCH` if the folder is not the signed tree. */
+export async function openPlainTree(
+  source: Disk,
+  folder: string,
+  artifact: Artifact
+): Promise<PlainTree> {
+  const { platform } = artifact
+  // An installer ships the folder that was packed, with the `ota.json` as its author wrote it.
+  for (const disk of [source, withPlainOtaJson(source, folder)]) {
+    const manifest = await scanTree(disk, folder)
+    if (!equal(treeDigest(encodeManifest(manifest, platform)), artifact.treeDigest)) continue
+    const pack = await packManifest(disk, { folder, platform, manifest }, new PackCache(noCache), {
+      encode: async (bytes) => ({ codec: 0, bytes })
+    })
+    return { blocks: pack.core.blocks, block: pack.block }
+  }
+  throw new OtaError('HASH_MISMATCH', `"${folder}" is not the signed tree`)
 }

@@ -8,10 +8,14 @@ import { hashFile } from './scan.ts'
 import { forEachConcurrent } from './task-pool.ts'
 import { type TreeEntry, type LinkEntry } from './manifest.ts'
 import { ancestorFolders, forbiddenOnWindows } from './path-rules.ts'
-import { looksExecutable, magicBytes } from './executables.ts'
-import { planLinkCopies } from './link-copies.ts'
+import {
+  attributesFile,
+  looksExecutable,
+  magicBytes,
+  planLinkCopies,
+  writeAttributes
+} from './portable-attributes.ts'
 import { linkTarget } from './symlink-rules.ts'
-import { attributesFile, writeAttributes } from './windows-attributes.ts'
 
 /** Maximum bytes that each task buffers before writing. */
 export const writeBufferBytes = 4 * MIB

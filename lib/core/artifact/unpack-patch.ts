@@ -26,7 +26,7 @@ import {
   type PatchHeader
 } from './patch/format.ts'
 import { badPatch } from './byte-codec.ts'
-import { hashesOfManifest, scanTree } from './scan.ts'
+import { hashesOfManifest, scanTree, verifyTree, type QuickCheck } from './scan.ts'
 import {
   makeFolders,
   makeLinks,
@@ -35,7 +35,6 @@ import {
   writeBufferBytes,
   sealStagingFolder
 } from './staging-folder.ts'
-import { verifyTree, type QuickCheck } from './verify.ts'
 import { withShippedFiles } from './shipped-files.ts'
 
 /** A local tree that can be the base of a patch. */

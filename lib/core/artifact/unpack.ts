@@ -20,7 +20,7 @@ import {
   sealStagingFolder
 } from './staging-folder.ts'
 import type { FileEntry } from './manifest.ts'
-import { verifyTree, type QuickCheck } from './verify.ts'
+import { verifyTree, type QuickCheck } from './scan.ts'
 import { withShippedFiles } from './shipped-files.ts'
 
 export interface UnpackOptions {

@@ -7,7 +7,7 @@ import type { Clock, Log } from '../../core/base/ports.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
-import { hasSelfUpdate } from '../../host/config/self-update.ts'
+import { hasSelfUpdate } from '../../host/config/app-settings.ts'
 import { isLauncherListening } from '../../host/launcher/launcher-client.ts'
 import { trackAuthority } from '../../net/replica/replication.ts'
 import {

@@ -26,7 +26,7 @@ import {
   type Manifest,
   type TreeEntry
 } from '../../core/artifact/manifest.ts'
-import { withPlainLinks } from '../../core/artifact/plain-links.ts'
+import { withPlainLinks } from '../../core/artifact/symlink-rules.ts'
 import type { JailLimits, Mount } from '../sandbox/jail/job.ts'
 import { appNode } from '../sandbox/jail/app-node.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'

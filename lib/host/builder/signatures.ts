@@ -1,7 +1,7 @@
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import { encodeManifest, treeDigest, type Manifest } from '../../core/artifact/manifest.ts'
-import { withPlainLinks } from '../../core/artifact/plain-links.ts'
+import { withPlainLinks } from '../../core/artifact/symlink-rules.ts'
 import { scanTree } from '../../core/artifact/scan.ts'
 import { toHex } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'

@@ -1,3 +1,4 @@
+/** Settings that follow from a node's configuration: those for its app, and whether the daemon updates itself. */
 import type { LocalApp } from '../deploy/spec/runspec.ts'
 import type { NodeConfig } from './schema.ts'
 
@@ -42,4 +43,9 @@ export function localApp(
     migrations: policy.migrations,
     hooks: { dialect, idle, idleWhileFailing, before, beforeWhen, after, timeoutMs, ...final }
   }
+}
+
+/** Whether `[self]` configures a network from which the daemon updates itself. */
+export function hasSelfUpdate({ self }: Pick<NodeConfig, 'self'>): boolean {
+  return self.network !== null || self.invite !== null
 }

@@ -3,9 +3,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { stringify } from 'smol-toml'
 import { fromText } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import { indexKeyLines } from './key-lines.ts'
+import { indexKeyLines, readToml } from './toml.ts'
 import { isTable, mergeLayer, type ConfigLayer } from './layers.ts'
-import { readToml } from './toml.ts'
 
 interface Setting {
   /** Null at the top level. */

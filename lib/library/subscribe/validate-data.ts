@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { verifyTree, type ExpectedTree } from '../../core/artifact/verify.ts'
+import { verifyTree, type ExpectedTree } from '../../core/artifact/scan.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import type { Disk } from '../../core/base/ports.ts'

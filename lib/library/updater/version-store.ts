@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { attributesFile } from '../../core/artifact/windows-attributes.ts'
+import { attributesFile } from '../../core/artifact/portable-attributes.ts'
 import { fromText, toText } from '../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'

@@ -1,6 +1,6 @@
 /** Applies and stores the exclusion patterns of a packed tree. */
 import { viewInput } from '../../core/artifact/input-view.ts'
-import { RefusedPaths } from '../../core/artifact/refusals.ts'
+import { RefusedPaths } from '../../core/artifact/path-rules.ts'
 import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { showHidden } from '../../core/base/user-text.ts'

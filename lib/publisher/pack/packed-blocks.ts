@@ -1,6 +1,6 @@
 /** Reads the plaintext blocks of a tree that was packed in this home. */
 import { viewInput } from '../../core/artifact/input-view.ts'
-import { PackCache } from '../../core/artifact/pack-cache.ts'
+import { PackCache } from '../../core/artifact/work-cache.ts'
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'

@@ -2,7 +2,7 @@
 import { CoreFiles } from '../../core/artifact/core-files.ts'
 import { leafHash } from '../../core/artifact/core-hasher.ts'
 import type { FileEntry } from '../../core/artifact/manifest.ts'
-import { PackCache, type ChunkId } from '../../core/artifact/pack-cache.ts'
+import { PackCache, type ChunkId } from '../../core/artifact/work-cache.ts'
 import type { PackLayout } from '../../core/artifact/pack.ts'
 import { plainOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import type { TreeHead } from '../../core/artifact/tree-head.ts'

@@ -1,5 +1,5 @@
 /** Reads the files from which an `ota.json` is guessed. */
-import { looksExecutable, magicBytes } from '../../core/artifact/executables.ts'
+import { looksExecutable, magicBytes } from '../../core/artifact/portable-attributes.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { MIB } from '../../core/base/units.ts'
 import { decodeText } from '../../core/base/user-text.ts'

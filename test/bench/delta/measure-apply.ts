@@ -6,8 +6,7 @@ import {
   treeDigest,
   type Manifest
 } from '../../../lib/core/artifact/manifest.ts'
-import { applyWindow } from '../../../lib/core/artifact/patch/apply-window.ts'
-import { bufferedLiterals } from '../../../lib/core/artifact/patch/literals.ts'
+import { applyWindow, bufferedLiterals } from '../../../lib/core/artifact/patch/apply-window.ts'
 import { encodeDelta } from '../../../lib/core/artifact/patch/tree-delta.ts'
 import type { StreamDescriptor } from '../../../lib/core/artifact/patch/stream-descriptor.ts'
 import { decodePatchHeader } from '../../../lib/core/artifact/patch/format.ts'

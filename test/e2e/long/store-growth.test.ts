@@ -9,7 +9,7 @@ import { treeDigest, encodeManifest } from '../../../lib/core/artifact/manifest.
 import { packTree } from '../../../lib/core/artifact/pack.ts'
 import { encodePatchIndex, routeBlockBytes } from '../../../lib/core/artifact/patch/core-index.ts'
 import { makePatch } from '../../../lib/core/artifact/patch/make-patch.ts'
-import { verifyTree } from '../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../lib/core/artifact/scan.ts'
 import { equal, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { MIB } from '../../../lib/core/base/units.ts'
 import type { CoreRef } from '../../../lib/core/records/authority/release.ts'

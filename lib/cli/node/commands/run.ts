@@ -8,7 +8,7 @@ import { EXIT } from '../../../core/base/error-codes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
 import type { Log } from '../../../core/base/ports.ts'
-import { hasSelfUpdate } from '../../../host/config/self-update.ts'
+import { hasSelfUpdate } from '../../../host/config/app-settings.ts'
 import {
   formatConfigError,
   readConfig,

@@ -2,7 +2,7 @@
 import { hashKey } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
 import { hash } from '../../trust/hash.ts'
-import type { Chunk } from '../chunk-table.ts'
+import type { Chunk } from '../tree-head.ts'
 import { buildContentSequence, chunkTree } from '../content-sequence.ts'
 import { chunkKey } from '../local-tree-index.ts'
 import type { Pack } from '../pack.ts'

@@ -1,15 +1,15 @@
 /** Reads the streams of a patch and produces its target bytes. */
 import type { Bytes } from '../../base/bytes.ts'
-import { applyWindow } from './apply-window.ts'
-import type { ConcatenatedFiles } from './concatenated-files.ts'
-import type { PatchHeader } from './format.ts'
 import {
+  applyWindow,
   bufferedLiterals,
   maxBufferedLiteralBytes,
   StreamedLiterals,
   uncompressedLiterals,
   type Literals
-} from './literals.ts'
+} from './apply-window.ts'
+import type { ConcatenatedFiles } from './concatenated-files.ts'
+import type { PatchHeader } from './format.ts'
 import { unpackStream } from './stream-compression.ts'
 import type { StreamDescriptor } from './stream-descriptor.ts'
 import { streamNames } from './streams.ts'

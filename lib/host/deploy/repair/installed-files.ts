@@ -1,6 +1,5 @@
 import { join } from 'node:path'
-import { hashFile } from '../../../core/artifact/scan.ts'
-import type { ExpectedTree } from '../../../core/artifact/verify.ts'
+import { hashFile, type ExpectedTree } from '../../../core/artifact/scan.ts'
 import { equal } from '../../../core/base/bytes.ts'
 import { attempt, isOtaError, orNull } from '../../../core/base/errors.ts'
 import type { Disk, Log, Stat } from '../../../core/base/ports.ts'

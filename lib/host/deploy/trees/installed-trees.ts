@@ -8,8 +8,7 @@ import {
   type Manifest
 } from '../../../core/artifact/manifest.ts'
 import { ancestorFolders } from '../../../core/artifact/path-rules.ts'
-import { hashFile, scanTree } from '../../../core/artifact/scan.ts'
-import { verifyTree, type ExpectedTree } from '../../../core/artifact/verify.ts'
+import { hashFile, scanTree, verifyTree, type ExpectedTree } from '../../../core/artifact/scan.ts'
 import { equal } from '../../../core/base/bytes.ts'
 import { isOtaError, OtaError, orNull, attempt } from '../../../core/base/errors.ts'
 import type { Disk, Log } from '../../../core/base/ports.ts'

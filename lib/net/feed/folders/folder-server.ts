@@ -1,4 +1,4 @@
-import { openPlainTree, type PlainTree } from '../../../core/artifact/plain-tree.ts'
+import { openPlainTree, type PlainTree } from '../../../core/artifact/repack.ts'
 import { toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { evictOldest } from '../../../core/base/collections.ts'
 import { attempt, isOtaError, orNull, OtaError } from '../../../core/base/errors.ts'

@@ -11,7 +11,7 @@ import {
   withShippedFiles
 } from '../../../../lib/core/artifact/shipped-files.ts'
 import { unpackPatch } from '../../../../lib/core/artifact/unpack-patch.ts'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { equal, fromText } from '../../../../lib/core/base/bytes.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { disk, packFolder, writeTree } from '../../../support/core/artifact/trees.ts'

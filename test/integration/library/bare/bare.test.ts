@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import * as library from '../../../../lib/index.ts'
 import * as updaterLibrary from '../../../../lib/library/updater/index.ts'
 import { disk, prose } from '../../../support/core/artifact/trees.ts'

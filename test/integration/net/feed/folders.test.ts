@@ -2,7 +2,7 @@
 import { chmodSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
 import { plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { alloc, fromText, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
 import type { Clock } from '../../../../lib/core/base/ports.ts'

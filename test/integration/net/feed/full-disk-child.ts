@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import Hypercore from 'hypercore'
 import { packTree } from '../../../../lib/core/artifact/pack.ts'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import type { Clock } from '../../../../lib/core/base/ports.ts'
 import { MIB } from '../../../../lib/core/base/units.ts'

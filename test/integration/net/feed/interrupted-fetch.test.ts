@@ -1,6 +1,6 @@
 /** Downloads interrupted by an abort or a full disk. */
 import test, { type TestContext } from 'brittle'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { fromText, toText } from '../../../../lib/core/base/bytes.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'

@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Facts } from '../../../../lib/core/base/errors.ts'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { MirrorSet } from '../../../../lib/net/feed/mirror/mirror-set.ts'
 import { writeMirror } from '../../../../lib/net/feed/mirror/write.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { writeMirror } from '../../../../lib/net/feed/mirror/write.ts'
 import { coreTableBytes } from '../../../../lib/core/records/mirror.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'

@@ -1,6 +1,6 @@
 /** Downloads while the only seeder is away, as when it pauses for another command of its home. */
 import test, { type TestContext } from 'brittle'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
 import { disk } from '../../../support/core/artifact/trees.ts'
 import { baseOf, publish, release, spec } from '../../../support/net/feed/releases.ts'

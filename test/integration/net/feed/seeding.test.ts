@@ -1,7 +1,7 @@
 /** Upload limits, peer priority and seeding policy. */
 import test from 'brittle'
 import { packTree } from '../../../../lib/core/artifact/pack.ts'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'
 import { shouldSeedFully } from '../../../../lib/net/feed/seeding-policy.ts'
 import { artifactOf, disk, noise, writeTree } from '../../../support/core/artifact/trees.ts'

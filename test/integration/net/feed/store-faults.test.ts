@@ -2,7 +2,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
 import Corestore from 'corestore'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { diskError } from '../../../../lib/host/system/system-errors.ts'
 import { disk } from '../../../support/core/artifact/trees.ts'
 import { baseOf, publish, release, spec } from '../../../support/net/feed/releases.ts'

@@ -2,7 +2,7 @@
 import process from 'node:process'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'

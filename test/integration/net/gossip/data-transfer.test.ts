@@ -1,6 +1,6 @@
 /** Tests release transfer over data connections between real nodes on loopback. */
 import test from 'brittle'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { KIB, MIB, MINUTE } from '../../../../lib/core/base/units.ts'
 import { disk } from '../../../support/core/artifact/trees.ts'
 import { bytesOver, createStoreNode, publishNoise, type StoreNode } from './store-node.ts'

@@ -1,5 +1,4 @@
-import { applyWindow } from '../../../../lib/core/artifact/patch/apply-window.ts'
-import { bufferedLiterals } from '../../../../lib/core/artifact/patch/literals.ts'
+import { applyWindow, bufferedLiterals } from '../../../../lib/core/artifact/patch/apply-window.ts'
 import type { PatchStreams } from '../../../../lib/core/artifact/patch/streams.ts'
 import { concat, type Bytes } from '../../../../lib/core/base/bytes.ts'
 

@@ -1,11 +1,13 @@
 /** Tests content-defined chunking. */
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { closesGroup, nextChunkSize, gearTable } from '../../../../lib/core/artifact/chunker.ts'
 import {
+  buildContentSequence,
   chunkTree,
-  readSequence,
-  buildContentSequence
+  closesGroup,
+  gearTable,
+  nextChunkSize,
+  readSequence
 } from '../../../../lib/core/artifact/content-sequence.ts'
 import { scanTree } from '../../../../lib/core/artifact/scan.ts'
 import { concat, copy, equal, type Bytes } from '../../../../lib/core/base/bytes.ts'

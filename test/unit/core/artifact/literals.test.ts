@@ -6,7 +6,7 @@ import { KIB, MIB } from '../../../../lib/core/base/units.ts'
 import {
   uncompressedLiterals,
   StreamedLiterals
-} from '../../../../lib/core/artifact/patch/literals.ts'
+} from '../../../../lib/core/artifact/patch/apply-window.ts'
 import { packStream } from '../../../../lib/core/artifact/patch/stream-compression.ts'
 import { noise } from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'

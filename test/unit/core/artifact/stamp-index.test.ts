@@ -7,8 +7,12 @@ import type { Compressor } from '../../../../lib/core/artifact/compression.ts'
 import { packTree, type Pack } from '../../../../lib/core/artifact/pack.ts'
 import { makePatch, type TreeOnDisk } from '../../../../lib/core/artifact/patch/make-patch.ts'
 import { scanTree } from '../../../../lib/core/artifact/scan.ts'
-import { StampIndex } from '../../../../lib/core/artifact/stamp-index.ts'
-import { memoryCache, noCache, type WorkCache } from '../../../../lib/core/artifact/work-cache.ts'
+import {
+  memoryCache,
+  noCache,
+  StampIndex,
+  type WorkCache
+} from '../../../../lib/core/artifact/work-cache.ts'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'

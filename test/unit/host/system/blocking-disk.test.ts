@@ -1,7 +1,7 @@
 /** The synchronous disk used by worker threads must behave like the asynchronous one. */
 import { symlink } from 'node:fs/promises'
 import test from 'brittle'
-import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../lib/core/artifact/scan.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB } from '../../../../lib/core/base/units.ts'

@@ -1,7 +1,7 @@
 /** Downloads in a swarm of real stores. */
 import test from 'brittle'
 import { packTree } from '../../../../../lib/core/artifact/pack.ts'
-import { verifyTree } from '../../../../../lib/core/artifact/verify.ts'
+import { verifyTree } from '../../../../../lib/core/artifact/scan.ts'
 import { fetchPeersMax } from '../../../../../lib/core/base/limits.ts'
 import { KIB, MIB } from '../../../../../lib/core/base/units.ts'
 import type { DownloadProgress } from '../../../../../lib/net/feed/download/progress.ts'
