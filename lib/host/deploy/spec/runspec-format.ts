@@ -176,6 +176,32 @@ export interface RunSpec extends Omit<Stored, 'probeTimeoutMs' | 'phoneHome'> {
   readonly egress: CheckRequirement
 }
 
+/** The values that a run spec takes from `ota.json` as they are. runspec.ts adds those that an operator can change. */
+export function releaseSettings(ota: OtaJson) {
+  const { handover, health, responsibility: source, stop } = ota
+  return {
+    name: ota.name,
+    version: ota.version,
+    level: ota.level,
+    ...(ota.validate && { validate: ota.validate.run }),
+    ...(ota.verify && { verify: ota.verify.run }),
+    signal: stop.signal,
+    ...(stop.target && { stopTarget: stop.target }),
+    stopTimeoutMs: stop.timeoutMs,
+    ...(health.timeoutMs !== undefined && { timeoutMs: health.timeoutMs }),
+    badForMs: health.badForMs,
+    watchdogMs: health.watchdogMs,
+    split: handover.split,
+    warmMs: handover.warmMs,
+    ...(handover.isWarmExplicit && { isWarmExplicit: true }),
+    maxPauseMs: handover.maxPauseMs,
+    schema: ota.state.schema,
+    shadowProbe: ota.shadow.probe,
+    params: ota.params.size > 0,
+    responsibility: source.tag === 'command' ? source.run : source.tag === 'app' ? 'app' : source.value
+  } satisfies Partial<RunSpec>
+}
+
 function fromStored({ probeTimeoutMs: timeoutMs, phoneHome: egress, ...spec }: Stored): RunSpec {
   // An older file does not record whether `drainMax` was set; any value but the default was.
   const stallMaxMs = spec.drainMaxMs === defaultDrainMaxMs ? defaultStallMaxMs : spec.drainMaxMs

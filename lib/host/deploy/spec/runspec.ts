@@ -15,11 +15,10 @@ import { handoverChoice } from '../../../core/records/ota-json/own-files.ts'
 import { withInheritedHeaders, type Probe } from '../../../core/records/ota-json/probes.ts'
 import { describeNeed, findUnmet } from '../../../core/records/ota-json/requirements.ts'
 import type { Argv, OtaJson } from '../../../core/records/ota-json/types.ts'
-import { stopSignals } from '../../launcher/types.ts'
 import { minLimit, stricter as lowerLimits } from '../../sandbox/privileges/limits.ts'
 import { withArguments } from './local-arguments.ts'
 import { processSpecs, withSelection } from './processes.ts'
-import { runSpecFormat, type Limits, type RunSpec } from './runspec-format.ts'
+import { releaseSettings, runSpecFormat, type Limits, type RunSpec } from './runspec-format.ts'
 
 /** `PATH_MAX` of Linux. */
 const pathLengthMax = 4_096
@@ -196,44 +195,30 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
   const spec: RunSpec = {
     v: 1,
     release,
-    name: ota.name,
-    version: ota.version,
-    level: ota.level,
+    ...releaseSettings(ota),
     argv: withArguments(local.command ?? ota.start, local.args ?? []),
     ...(local.args && { args: local.args }),
     ...(ota.processes && { processes: processSpecs(ota, local.limits) }),
-    ...(ota.validate && { validate: ota.validate.run }),
-    ...(ota.verify && { verify: ota.verify.run }),
     env: { ...Object.fromEntries(ota.env), ...local.env },
     ...(local.literalEnv && { literalEnv: local.literalEnv }),
     overridden: local.command !== null,
     ...(local.umask !== undefined && { umask: local.umask }),
-    signal: stopSignals.find((name) => name === ota.stop.signal) ?? 'SIGTERM',
-    ...(ota.stop.target && { stopTarget: ota.stop.target }),
-    stopTimeoutMs: ota.stop.timeoutMs,
     ...listenSettings(ota, local),
     probes: [health.probe, ...local.probes]
       .map((probe) => (probe.tag === 'http' ? withInheritedHeaders(probe, health.probe) : probe))
       .map((probe) => withProxyProtocol(probe, ota)),
     intervalMs: Math.min(health.intervalMs, local.healthIntervalMs ?? Infinity),
-    ...(health.timeoutMs !== undefined && { timeoutMs: health.timeoutMs }),
-    badForMs: health.badForMs,
-    watchdogMs: health.watchdogMs,
     ...handoverClass(candidate, local),
     ...handoverSettings(candidate, local),
-    schema: ota.state.schema,
     stateClass: ota.state.class === 'none' && volumes.length > 0 ? 'external' : ota.state.class,
     limits: {
       ...lowerLimits(ota.limits, local.limits),
       disk: minLimit(ota.limits.disk, local.limits.disk)
     },
     shadow: { policy: stricter(shadow.policy, local.shadow), windowMs: shadow.windowMs },
-    shadowProbe: shadow.probe,
     egress: stricter(network.policy, local.phoneHome),
     expect: network.expect.filter((destination) => !local.strike.includes(destination)),
-    ...(local.strike.length > 0 && { strike: local.strike }),
-    params: ota.params.size > 0,
-    responsibility: responsibilityOf(ota)
+    ...(local.strike.length > 0 && { strike: local.strike })
   }
   const timed = withLocalTimeouts(spec, local)
   return isDataRelease(ota) ? timed : withSelection(timed, local.processes)
@@ -257,11 +242,6 @@ function withProxyProtocol(probe: Probe, { listen }: OtaJson): Probe {
   if (!('listen' in probe)) return probe
   const proxyProtocol = listen.find(({ name }) => name === probe.listen)?.proxyProtocol
   return proxyProtocol === undefined ? probe : { ...probe, proxyProtocol }
-}
-
-function responsibilityOf({ responsibility }: OtaJson): RunSpec['responsibility'] {
-  if (responsibility.tag === 'fixed') return responsibility.value
-  return responsibility.tag === 'app' ? 'app' : responsibility.run
 }
 
 function listenSettings(
@@ -307,28 +287,20 @@ function handoverSettings(
 ): Pick<
   RunSpec,
   | 'startTimeoutMs'
-  | 'split'
-  | 'warmMs'
-  | 'isWarmExplicit'
   | 'observeMs'
   | 'lingerMs'
   | 'drainMaxMs'
   | 'stallMaxMs'
-  | 'maxPauseMs'
 > {
   const { handover } = ota
   const trialMs = deadlines?.trialMs ?? 0
   const startMs = deadlines?.startMs ?? Infinity
   return {
     startTimeoutMs: Math.min(ota.startTimeoutMs, startMs),
-    split: handover.split,
-    warmMs: handover.warmMs,
-    ...(handover.isWarmExplicit && { isWarmExplicit: true }),
     observeMs: Math.max(handover.observeMs, trialMs - handover.warmMs),
     lingerMs: local.lingerMs ?? handover.lingerMs,
     drainMaxMs: local.drainMaxMs ?? handover.drainMaxMs,
-    stallMaxMs: local.drainMaxMs ?? handover.stallMaxMs,
-    maxPauseMs: handover.maxPauseMs
+    stallMaxMs: local.drainMaxMs ?? handover.stallMaxMs
   }
 }
 
