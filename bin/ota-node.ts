@@ -1,4 +1,4 @@
-#!/usr/bin/env -S node --enable-source-maps --
+#!/usr/bin/env -S node --
 import { otaNode } from '../lib/cli/programs.ts'
 
 void otaNode()

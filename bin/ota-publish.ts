@@ -1,4 +1,4 @@
-#!/usr/bin/env -S node --enable-source-maps --
+#!/usr/bin/env -S node --
 import { otaPublish } from '../lib/cli/programs.ts'
 
 void otaPublish()

@@ -16,9 +16,7 @@ export function openReaderKey(
   publisher: PublisherContext,
   trust: Trust
 ): Promise<BoxPair> {
-  const pair = opened.get(context.flags) ?? open(context, publisher, trust)
-  opened.set(context.flags, pair)
-  return pair
+  return opened.getOrInsertComputed(context.flags, () => open(context, publisher, trust))
 }
 
 /** Keeps the reader key of a key that is open for signing, if it has one and none is open yet. */

@@ -70,7 +70,7 @@ function flagSections(flags: FlagTable, defaultTitle: string): string[] {
   for (const [name, spec] of Object.entries(flags)) {
     if (spec.isHidden === true) continue
     const title = spec.section ?? defaultTitle
-    sections.set(title, [...(sections.get(title) ?? []), flagLine(name, spec)])
+    sections.getOrInsert(title, []).push(flagLine(name, spec))
   }
   return [...sections]
     .filter(([, lines]) => lines.length > 0)

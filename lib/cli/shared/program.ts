@@ -5,6 +5,7 @@ import {
   commandsForOthers,
   errorMessage,
   errorStack,
+  firstError,
   isOtaError,
   OtaError
 } from '../../core/base/errors.ts'
@@ -140,7 +141,7 @@ export async function runProgram(program: Program, terminal: Terminal): Promise<
     return finish(out, outcome)
   } catch (error) {
     if (terminal.signal.aborted) return reportSignal(out, terminal.signal)
-    return reportError(out, await withRemedy(error))
+    return reportError(out, await withRemedy(firstError(error)))
   }
 }
 

@@ -163,10 +163,10 @@ export class StampIndex {
     const hashes = new Map<string, Bytes>()
     const byStamp = new Map<string, Bytes>()
     const found = { isNew: false, isAmbiguous: false }
-    const keep = (path: string, stamp: string, hash: Bytes): void => {
-      found.isAmbiguous ||= !equal(byStamp.get(stamp) ?? hash, hash)
-      byStamp.set(stamp, hash)
-      hashes.set(`${stamp}\0${path}`, hash)
+    const keep = (path: string, stamp: string, fileHash: Bytes): void => {
+      found.isAmbiguous ||= !equal(byStamp.get(stamp) ?? fileHash, fileHash)
+      byStamp.set(stamp, fileHash)
+      hashes.set(`${stamp}\0${path}`, fileHash)
     }
     const manifest = await scanTree(disk, this.#folder, {
       get: (path, { stamp }) => {
@@ -176,9 +176,9 @@ export class StampIndex {
         keep(path, stamp, known)
         return known
       },
-      add(path, stamp, hash) {
+      add(path, stamp, fileHash) {
         found.isNew = true
-        keep(path, stamp, hash)
+        keep(path, stamp, fileHash)
       }
     })
     // Where different files have one stamp, either can take the other's place unnoticed.
@@ -196,7 +196,7 @@ export class StampIndex {
     const out = new ByteSink()
     // One text is decoded much faster than one for each file.
     out.text([...hashes.keys()].join('\0\0'))
-    for (const hash of hashes.values()) out.bytes(hash)
+    for (const fileHash of hashes.values()) out.bytes(fileHash)
     await this.#cache.put(keyOf(this.#folder), out.toBytes())
   }
 }

@@ -77,7 +77,8 @@ function recover(
   code: Code | undefined,
   replace: (error: OtaError) => unknown
 ): unknown {
-  const onError = (error: unknown): unknown => {
+  const onError = (thrown: unknown): unknown => {
+    const error = firstError(thrown)
     if (!isOtaError(error, code)) throw error
     return replace(error)
   }
@@ -89,8 +90,17 @@ function recover(
   }
 }
 
+/**
+ * If the disposal of a `using` fails while an error is being thrown, a `SuppressedError` without a code
+ * replaces both. This returns the first error, which is the cause of the failure.
+ */
+export function firstError(error: unknown): unknown {
+  return error instanceof Error && 'suppressed' in error ? firstError(error.suppressed) : error
+}
+
 /** The message of any thrown value. */
-export function errorMessage(error: unknown): string {
+export function errorMessage(thrown: unknown): string {
+  const error = firstError(thrown)
   return withoutSecrets(error instanceof Error ? error.message : String(error))
 }
 
@@ -100,7 +110,8 @@ export function errorStack(error: unknown): string {
 }
 
 /** The `code` of a system, library or Upswell error; null if it has none. */
-export function errorCode(error: unknown): string | null {
+export function errorCode(thrown: unknown): string | null {
+  const error = firstError(thrown)
   return error instanceof Error && 'code' in error ? String(error.code) : null
 }
 

@@ -37,7 +37,6 @@ import { equal, fromText } from '../../core/base/bytes.ts'
 import type { ReleaseStore } from '../../net/feed/release-store.ts'
 import { isReleaseName } from '../../core/records/current-pointer.ts'
 import type { PartFault } from '../../core/records/node-faults.ts'
-import { noop } from '../../core/base/noop.ts'
 import { Node } from '../node/node.ts'
 import { type VariablesPort, type NodeOptions, type NodeDeps } from '../node/dependencies.ts'
 import { createBundleService } from '../bundles/bundle-service.ts'
@@ -105,8 +104,7 @@ export async function openNode(found: DaemonContext, options: OpenNodeOptions): 
     opensLate: true,
     onVerified: (tree) => deployer.noteVerified(tree)
   })
-  let onOpened = noop
-  const opened = new Promise<void>((resolve) => (onOpened = resolve))
+  const { promise: opened, resolve: onOpened } = Promise.withResolvers<void>()
   // A daemon release runs on the daemon's Node.
   const facts = options.isSelfUpdate ? hostFacts : { ...hostFacts, node: appNodeVersion() }
   const source = createRepairSource(context, store, opened)

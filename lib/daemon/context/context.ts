@@ -236,11 +236,7 @@ export async function withMigratedHome(
   { hooks }: LocalApp
 ): Promise<DaemonContext> {
   const disk = overlayDisk(context.disk)
-  const lock = await takeLock(join(context.home, 'lock'))
-  try {
-    await migrateHome(disk, context.home, { hasBeforeHook: hooks.before !== null })
-  } finally {
-    lock.close()
-  }
+  using _ = await takeLock(join(context.home, 'lock'))
+  await migrateHome(disk, context.home, { hasBeforeHook: hooks.before !== null })
   return { ...context, disk }
 }

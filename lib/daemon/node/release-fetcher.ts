@@ -92,8 +92,7 @@ export class ReleaseFetcher {
   readonly #stop = new AbortController()
   /** The releases whose cores are yet to be rebuilt. */
   readonly #seeding = new Set<string>()
-  readonly #opened: Promise<void>
-  #open: () => void = () => undefined
+  readonly #opened = Promise.withResolvers<void>()
   #work: Promise<void>
   #progress: FetchView | null = null
   #failure: OtaError | null = null
@@ -101,10 +100,7 @@ export class ReleaseFetcher {
 
   constructor(deps: ReleaseFetcherDeps) {
     this.#deps = deps
-    this.#opened = new Promise((resolve) => {
-      this.#open = resolve
-    })
-    this.#work = this.#opened
+    this.#work = this.#opened.promise
   }
 
   get download(): DownloadState {
@@ -113,7 +109,7 @@ export class ReleaseFetcher {
 
   /** Starts the work requested so far. Call it once the store is open. */
   open(): void {
-    this.#open()
+    this.#opened.resolve()
   }
 
   /**
@@ -125,7 +121,7 @@ export class ReleaseFetcher {
     previous?.cancel.abort()
     const cancel = new AbortController()
     const signal = AbortSignal.any([this.#stop.signal, cancel.signal])
-    const ready = previous?.done ?? this.#opened
+    const ready = previous?.done ?? this.#opened.promise
     this.#current = { cancel, done: ready.then(() => this.#fetchWhenOffered(op, release, signal)) }
   }
 
@@ -164,7 +160,7 @@ export class ReleaseFetcher {
 
   async close(): Promise<void> {
     this.#stop.abort()
-    this.#open()
+    this.#opened.resolve()
     await this.#work
   }
 

@@ -141,8 +141,10 @@ export class RemoteService {
 
   #ticketsFor(process: string): RestartTickets {
     const restart = async (): Promise<unknown> => await this.#deps.stopRuns(process)
-    const tickets = this.#stopTickets.get(process) ?? new RestartTickets({ ...this.#deps, restart })
-    this.#stopTickets.set(process, tickets)
+    const tickets = this.#stopTickets.getOrInsertComputed(
+      process,
+      () => new RestartTickets({ ...this.#deps, restart })
+    )
     evictOldest(this.#stopTickets, sessionsMax)
     return tickets
   }

@@ -161,7 +161,7 @@ function dumpChannels(trustState: TrustState): TrustDump['channels'] {
   const byChannel = new Map<string, ReleaseState[]>()
   for (const known of trustState.releases) {
     const { channel } = known.body
-    byChannel.set(channel, [...(byChannel.get(channel) ?? []), dumpRelease(trustState, known)])
+    byChannel.getOrInsert(channel, []).push(dumpRelease(trustState, known))
   }
   return [...byChannel].map(([channel, releases]) => ({ channel, releases }))
 }

@@ -31,19 +31,15 @@ export async function useLayer(home: string, release: string): Promise<Layer> {
   const files = join(tree, 'rootfs')
   const parent = join(layersFolder(home), release)
   await fs.mkdir(parent, { recursive: true, mode: 0o700 })
-  const building = await waitForLock(join(parent, 'lock'), buildTimeoutMs)
-  try {
-    const name = await layerName(files)
-    const folder = join(parent, name)
-    const isBuilt = existsSync(join(folder, 'complete'))
-    await removeUnused(parent, isBuilt ? name : null)
-    if (!isBuilt) await build(tree, folder)
-    const lock = tryLockFile(join(folder, 'complete'), { shared: true })
-    const has32Bit = !existsSync(join(folder, only64BitMark))
-    return { folders: [join(folder, 'layer'), files], has32Bit, close: () => lock?.close() }
-  } finally {
-    building.close()
-  }
+  using _ = await waitForLock(join(parent, 'lock'), buildTimeoutMs)
+  const name = await layerName(files)
+  const folder = join(parent, name)
+  const isBuilt = existsSync(join(folder, 'complete'))
+  await removeUnused(parent, isBuilt ? name : null)
+  if (!isBuilt) await build(tree, folder)
+  const lock = tryLockFile(join(folder, 'complete'), { shared: true })
+  const has32Bit = !existsSync(join(folder, only64BitMark))
+  return { folders: [join(folder, 'layer'), files], has32Bit, close: () => lock?.close() }
 }
 
 /**

@@ -23,17 +23,13 @@ export function lockPath(container: ContainerName): string {
 /** Kills a container whose starter has exited, rescues its files, and removes its cgroup and layer. */
 export async function removeContainer(container: ContainerName): Promise<void> {
   await fs.mkdir(runtimeFolder(container.home), { recursive: true, mode: 0o700 })
-  const lock = tryLockFile(lockPath(container))
+  using lock = tryLockFile(lockPath(container))
   if (lock === null) return
-  try {
-    await removeLocked(container)
-    // No other starter can come to wait for this lock.
-    const caller = callerOf(container)
-    if (caller === process.pid || (caller !== null && runningSince(caller) === null)) {
-      await fs.rm(lockPath(container), { force: true })
-    }
-  } finally {
-    lock.close()
+  await removeLocked(container)
+  // No other starter can come to wait for this lock.
+  const caller = callerOf(container)
+  if (caller === process.pid || (caller !== null && runningSince(caller) === null)) {
+    await fs.rm(lockPath(container), { force: true })
   }
 }
 

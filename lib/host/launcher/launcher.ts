@@ -83,9 +83,9 @@ export class Launcher {
   #armed: { on: 'a' | 'b'; to: 'a' | 'b' } | null = null
   #ending: ShutdownOptions = defaultShutdown
   #stopped: Promise<void> | null = null
-  #end: (code: number) => void = () => undefined
+  readonly #exit = Promise.withResolvers<number>()
   /** Resolves with the exit code of the launcher. */
-  readonly ended: Promise<number>
+  readonly ended: Promise<number> = this.#exit.promise
 
   readonly #onKilled: KillListener = (kill) => {
     recordKill(this.#config.home, { atMs: Date.now(), ...kill })
@@ -98,9 +98,6 @@ export class Launcher {
     this.#onOutput = onOutput
     this.#run = new RunFolder(config)
     this.#pids = join(this.#run.path, 'pids')
-    this.ended = new Promise((resolve) => {
-      this.#end = resolve
-    })
     this.#confinement = new Confinement(config, log)
     this.#slots = { a: this.#slot('a'), b: this.#slot('b') }
     this.#processes = new ProcessSet({
@@ -202,7 +199,7 @@ export class Launcher {
     await this.#saved.flush()
     this.#output?.close()
     this.#run.release()
-    this.#end(code)
+    this.#exit.resolve(code)
   }
 
   #onFatalExit(code: number): void {

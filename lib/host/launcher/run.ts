@@ -6,11 +6,7 @@ import { Launcher } from './launcher.ts'
  * Node flags for the daemon. A small young generation cuts resident memory from 130 to 90 MB, and
  * its collections are too short to be worth waking other threads.
  */
-export const daemonFlags: readonly string[] = [
-  '--enable-source-maps',
-  '--max-semi-space-size=1',
-  '--single-threaded-gc'
-]
+export const daemonFlags: readonly string[] = ['--max-semi-space-size=1', '--single-threaded-gc']
 
 /**
  * Runs a home's launcher until it is stopped; SIGTERM and SIGINT drain the app first, and SIGUSR2

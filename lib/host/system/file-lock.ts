@@ -8,6 +8,9 @@ import { OtaError } from '../../core/base/errors.ts'
 import { loadLockAddon } from './addons.ts'
 import { diskError, errnoOf } from './system-errors.ts'
 
+/** Can be declared with `using`. */
+export type ScopedLock = FileLock & Disposable
+
 export interface FileLock {
   /** Idempotent. */
   close(): void
@@ -16,7 +19,10 @@ export interface FileLock {
 const pollMs = 10
 
 /** Locks a file. Null if it is taken, even by this process, or is missing and must not be created. */
-export function tryLockFile(path: string, { shared = false, create = true } = {}): FileLock | null {
+export function tryLockFile(
+  path: string,
+  { shared = false, create = true } = {}
+): ScopedLock | null {
   const addon = loadLockAddon()
   let fd: number | null = null
   const close = (): void => {
@@ -26,7 +32,7 @@ export function tryLockFile(path: string, { shared = false, create = true } = {}
   try {
     fd = openSync(path, create ? 'a+' : 'r+', 0o600)
     addon.tryLock(fd, 0, 0, !shared)
-    return { close }
+    return { close, [Symbol.dispose]: close }
   } catch (cause) {
     const action = fd === null ? 'open' : 'lock'
     close()
@@ -41,7 +47,7 @@ export async function waitForLock(
   path: string,
   timeoutMs: number,
   { shared = false, message = `another process holds "${path}"` } = {}
-): Promise<FileLock> {
+): Promise<ScopedLock> {
   // The first use of `performance` loads a dozen modules, and most locks are free.
   for (let deadline: number | null = null; ;) {
     const lock = tryLockFile(path, { shared })

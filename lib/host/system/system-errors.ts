@@ -1,6 +1,6 @@
 /** Maps system call errors to `OtaError`. */
 import type { Code } from '../../core/base/error-codes.ts'
-import { OtaError } from '../../core/base/errors.ts'
+import { firstError, OtaError } from '../../core/base/errors.ts'
 
 const codes: Readonly<Record<string, Code>> = {
   ENOSPC: 'NO_SPACE',
@@ -46,7 +46,8 @@ export function errnoCode(errno: string): Code {
 }
 
 /** The errno name of a failed system call; null for other errors, including `OtaError`. */
-export function errnoOf(error: unknown): string | null {
+export function errnoOf(thrown: unknown): string | null {
+  const error = firstError(thrown)
   if (error instanceof OtaError || !(error instanceof Error) || !('code' in error)) return null
   return typeof error.code === 'string' ? error.code : null
 }
@@ -62,7 +63,8 @@ export async function onDisk<T>(action: string, path: string, run: () => Promise
   }
 }
 
-export function diskError(action: string, path: string, cause: unknown): OtaError {
+export function diskError(action: string, path: string, thrown: unknown): OtaError {
+  const cause = firstError(thrown)
   if (cause instanceof OtaError) return cause
   const errno = errnoOf(cause) ?? 'unknown'
   const kind = kinds[errno]

@@ -6,7 +6,7 @@ import { OtaError } from '../../core/base/errors.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { Operation, PublisherContext } from '../context.ts'
-import { type FileLock, tryLockFile } from '../../host/system/file-lock.ts'
+import { type ScopedLock, tryLockFile } from '../../host/system/file-lock.ts'
 
 /**
  * A holder first finishes its step, such as building or downloading a large tree, and the commands
@@ -20,7 +20,7 @@ const RETRY_MS = 100
 export async function tryHomeLock(
   { disk, paths }: PublisherContext,
   name: string
-): Promise<FileLock | null> {
+): Promise<ScopedLock | null> {
   const folder = `${paths.home}/locks`
   if ((await disk.stat(folder)) === null) await disk.makeFolder(folder, 0o700)
   return tryLockFile(`${folder}/${name}`)
@@ -46,10 +46,10 @@ export async function requestHomeLock(
   publisher: PublisherContext,
   name: string,
   { signal, waitMs = WAIT_MS, out }: LockRequest
-): Promise<FileLock> {
+): Promise<ScopedLock> {
   const { clock } = publisher
   const startMs = clock.steadyMs()
-  let request: FileLock | null = null
+  let request: ScopedLock | null = null
   try {
     do {
       signal.throwIfAborted()

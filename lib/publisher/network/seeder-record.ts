@@ -34,13 +34,9 @@ export async function readSeederRecord(publisher: PublisherContext): Promise<See
   const path = `${publisher.paths.home}/locks/seeder.json`
   const bytes = await publisher.disk.read(path)
   if (bytes === null) return null
-  const lock = await tryHomeLock(publisher, 'seeder')
+  using lock = await tryHomeLock(publisher, 'seeder')
   if (lock === null) return json.parseOr(format, toText(bytes), () => null)
-  try {
-    await publisher.disk.remove(path)
-  } finally {
-    lock.close()
-  }
+  await publisher.disk.remove(path)
   return null
 }
 

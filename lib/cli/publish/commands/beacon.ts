@@ -38,13 +38,9 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
   const data = { key: label, everyMs, network: authority.trustState.network }
   if (context.dryRun)
     return { data: { ...data, dryRun: true }, message: `would sign beacons with ${label}` }
-  const lock = await tryHomeLock(publisher, `beacon-${label}`)
+  using lock = await tryHomeLock(publisher, `beacon-${label}`)
   if (lock === null) throw new OtaError('LOCKED', `this home already runs a beacon as ${label}`)
-  try {
-    await publishBeacons(context, home, keyInfo, everyMs)
-  } finally {
-    lock.close()
-  }
+  await publishBeacons(context, home, keyInfo, everyMs)
   return { data }
 }
 

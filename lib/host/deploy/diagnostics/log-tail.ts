@@ -186,30 +186,26 @@ async function readPieces(
   let room = bytesMax
   let isRead = false
   for (const name of [path, `${path}.1`]) {
-    const handle = await unlessGone(open(name))
+    await using handle = await unlessGone(open(name))
     if (handle === null) continue
-    try {
-      const stats = await handle.stat({ bigint: true })
-      const [inode, size] = [stats.ino, Number(stats.size)]
-      const isCursors = inode === cursor?.inode
-      // A rotation between the two calls shows one file twice.
-      if (pieces[0]?.inode === inode) break
-      // Of an older file that has been read, only `before` is needed.
-      isRead ||= name !== path && Boolean(cursor?.offset) && !isCursors && size <= room
-      const resumed = cursor?.inode === inode && cursor.offset <= size ? cursor.offset : 0
-      const unread: number = isRead ? size : resumed
-      const from = Math.max(unread, Math.min(size, await withheldBytes(handle, mask.withheld)))
-      const offset = Math.max(from, size - room)
-      const before = await readRange(handle, offset - mask.reach - 1, offset)
-      const bytes = await readRange(handle, offset, size)
-      const gaps = { skippedBytes: offset - from, hasWithheld: from > unread && offset === from }
-      pieces.unshift({ inode, offset, before, bytes, modifiedMs: Number(stats.mtimeMs), ...gaps })
-      room -= bytes.length
-      isRead = isCursors || from > unread
-      if (isRead && offset > mask.reach) break
-    } finally {
-      await handle.close()
-    }
+    const stats = await handle.stat({ bigint: true })
+    const [inode, size] = [stats.ino, Number(stats.size)]
+    const isCursors = inode === cursor?.inode
+    // A rotation between the two calls shows one file twice.
+    if (pieces[0]?.inode === inode) break
+    // Of an older file that has been read, only `before` is needed.
+    isRead ||= name !== path && Boolean(cursor?.offset) && !isCursors && size <= room
+    const resumed = cursor?.inode === inode && cursor.offset <= size ? cursor.offset : 0
+    const unread: number = isRead ? size : resumed
+    const from = Math.max(unread, Math.min(size, await withheldBytes(handle, mask.withheld)))
+    const offset = Math.max(from, size - room)
+    const before = await readRange(handle, offset - mask.reach - 1, offset)
+    const bytes = await readRange(handle, offset, size)
+    const gaps = { skippedBytes: offset - from, hasWithheld: from > unread && offset === from }
+    pieces.unshift({ inode, offset, before, bytes, modifiedMs: Number(stats.mtimeMs), ...gaps })
+    room -= bytes.length
+    isRead = isCursors || from > unread
+    if (isRead && offset > mask.reach) break
   }
   return pieces
 }

@@ -45,8 +45,7 @@ export function streamsOf(log: Buffer): readonly Stream[] {
     const prefix = prefixOfLine(
       log.toString('latin1', start, Math.min(end, start + prefixBytesMax))
     )
-    const parts = byPrefix.get(prefix) ?? []
-    byPrefix.set(prefix, parts)
+    const parts = byPrefix.getOrInsert(prefix, [])
     const last = parts.at(-1)
     if (last?.end === start + prefix.length) last.end = end
     else parts.push({ start: start + prefix.length, end })

@@ -34,8 +34,7 @@ export class ProcessProbes {
     const own = app.spec.processes?.find(({ name }) => name === view.name)
     if (own?.health === undefined) return 'passed'
     const fresh: Probing = { result: 'pending', startedMs: null, pid: null, monitor: null }
-    const probing = this.#byId.get(view.id) ?? fresh
-    this.#byId.set(view.id, probing)
+    const probing = this.#byId.getOrInsert(view.id, fresh)
     if (probing.pid !== view.pid) {
       probing.monitor?.stop()
       probing.pid = view.pid

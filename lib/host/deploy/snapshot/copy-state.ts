@@ -189,19 +189,15 @@ async function copyEntry(
     const target = await unlessGone(fs.readlink(at))
     if (target !== null) await fs.symlink(target, to)
   } else if (stats.isFile()) {
-    const source = await unlessGone(fs.open(at, O_RDONLY | O_NOFOLLOW | O_NONBLOCK))
+    await using source = await unlessGone(fs.open(at, O_RDONLY | O_NOFOLLOW | O_NONBLOCK))
     if (source === null) return
-    try {
-      const opened = await source.stat()
-      // The app may have replaced the file since the `lstat`.
-      if (opened.nlink > 1 || !opened.isFile() || opened.uid !== stats.uid) {
-        throw new OtaError('NO_PERMISSION', `state file "${path}" was replaced during the copy`)
-      }
-      await fs.copyFile(`/proc/self/fd/${source.fd}`, to, COPYFILE_EXCL | flags)
-      await copyAttributes(to, opened)
-    } finally {
-      await source.close()
+    const opened = await source.stat()
+    // The app may have replaced the file since the `lstat`.
+    if (opened.nlink > 1 || !opened.isFile() || opened.uid !== stats.uid) {
+      throw new OtaError('NO_PERMISSION', `state file "${path}" was replaced during the copy`)
     }
+    await fs.copyFile(`/proc/self/fd/${source.fd}`, to, COPYFILE_EXCL | flags)
+    await copyAttributes(to, opened)
   }
 }
 

@@ -198,7 +198,8 @@ export function releaseSettings(ota: OtaJson) {
     schema: ota.state.schema,
     shadowProbe: ota.shadow.probe,
     params: ota.params.size > 0,
-    responsibility: source.tag === 'command' ? source.run : source.tag === 'app' ? 'app' : source.value
+    responsibility:
+      source.tag === 'command' ? source.run : source.tag === 'app' ? 'app' : source.value
   } satisfies Partial<RunSpec>
 }
 

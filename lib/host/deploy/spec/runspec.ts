@@ -284,14 +284,7 @@ function handoverClass(
 function handoverSettings(
   { ota, deadlines }: Candidate,
   local: LocalApp
-): Pick<
-  RunSpec,
-  | 'startTimeoutMs'
-  | 'observeMs'
-  | 'lingerMs'
-  | 'drainMaxMs'
-  | 'stallMaxMs'
-> {
+): Pick<RunSpec, 'startTimeoutMs' | 'observeMs' | 'lingerMs' | 'drainMaxMs' | 'stallMaxMs'> {
   const { handover } = ota
   const trialMs = deadlines?.trialMs ?? 0
   const startMs = deadlines?.startMs ?? Infinity

@@ -215,9 +215,8 @@ export class HoldProxy {
     const upstream = { key, release, host, ports, trustedProxies }
     const known = this.#backends.get(key)
     if (known !== undefined && isDeepStrictEqual(known.upstream, upstream)) return known
-    const meter = this.#meters.get(key) ?? new RequestMeter(new OutcomeBuffer())
+    const meter = this.#meters.getOrInsertComputed(key, () => new RequestMeter(new OutcomeBuffer()))
     const backend = new Backend(upstream, meter)
-    this.#meters.set(key, meter)
     this.#backends.set(key, backend)
     return backend
   }

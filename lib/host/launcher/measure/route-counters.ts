@@ -66,9 +66,8 @@ class FailingPathCounters {
     if (!isFailure && outcome !== outcomes.refusal && outcome !== outcomes.notFound) return
     const route = isFailure ? this.#table.learn(key, nowMs) : this.#table.find(key)
     if (route === null) return
-    const counts = this.#counts.get(route) ?? { failures: 0, refusals: 0 }
+    const counts = this.#counts.getOrInsert(route, { failures: 0, refusals: 0 })
     counts[isFailure ? 'failures' : 'refusals']++
-    this.#counts.set(route, counts)
   }
 }
 
@@ -217,9 +216,7 @@ export class RouteCounters implements OutcomeSink {
   }
 
   #other(name: string): Counts {
-    const counts = this.#others.get(name) ?? new Counts()
-    this.#others.set(name, counts)
-    return counts
+    return this.#others.getOrInsertComputed(name, () => new Counts())
   }
 }
 

@@ -202,8 +202,10 @@ export class ProcessSet {
       ({ isStopped, options }) =>
         isStopped && options.dueMs === null && !others.has(options.order.name)
     )
-    const ports = this.#ports.get(`${order.name}.${number}`) ?? new LingeringPorts()
-    this.#ports.set(`${order.name}.${number}`, ports)
+    const ports = this.#ports.getOrInsertComputed(
+      `${order.name}.${number}`,
+      () => new LingeringPorts()
+    )
     const instance = new ProcessInstance(this.#host, {
       id: ++this.#lastId,
       order,

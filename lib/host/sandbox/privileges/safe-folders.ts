@@ -54,18 +54,14 @@ function findProblem(stats: Stats, user: AppUser | null): string | null {
  * the check. Its contents are left alone. Throws `NO_PERMISSION`.
  */
 export async function chownFolder(path: string, user: AppUser): Promise<void> {
-  const handle = await openFolder(path)
-  try {
-    const { uid, gid } = await handle.stat()
-    if (uid === user.uid && gid === user.gid) return
-    await onDisk('change the owner of', path, async () => {
-      await handle.chown(user.uid, user.gid)
-      await handle.chmod(0o700)
-      await handle.sync()
-    })
-  } finally {
-    await handle.close()
-  }
+  await using handle = await openFolder(path)
+  const { uid, gid } = await handle.stat()
+  if (uid === user.uid && gid === user.gid) return
+  await onDisk('change the owner of', path, async () => {
+    await handle.chown(user.uid, user.gid)
+    await handle.chmod(0o700)
+    await handle.sync()
+  })
 }
 
 async function openFolder(path: string): Promise<fs.FileHandle> {
