@@ -11,7 +11,7 @@ import { toZ32 } from '../trust/z32.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { isRollbackRelease } from '../rollout/plan/rollback-release.ts'
 import type { ProcessChecks } from '../records/process-checks.ts'
-import type { NodeGroup } from '../records/node-group.ts'
+import type { NodeGroup } from '../records/node-pace.ts'
 import type { Verdict } from '../variables/verdict.ts'
 
 /** How long a node may take to start its app or to catch up, before that is a problem. */

@@ -1,4 +1,7 @@
-/** What a node's status says about its traffic, the evidence that it is collecting, and the figures that it has measured. */
+/**
+ * What a node's status says about its part in a rollout: what sets its pace, how long an upgrade pauses
+ * its app, and its group in a cluster.
+ */
 import { struct, type Infer } from './codec/codec.ts'
 import { opt } from './codec/collections.ts'
 import { bool, text, u8, uint } from './codec/primitives.ts'
@@ -96,3 +99,28 @@ export const nodeFigures = struct({
   progress: opt(struct({ value: opt(uint), sinceRiseMs: opt(uint) })),
   impact: opt(nodeImpact)
 })
+
+/** The length of the start of a release's id, in z32, by which `last` names it. */
+export const pauseIdLength = 8
+
+export type NodePause = Infer<typeof nodePause>
+export const nodePause = struct({
+  /** The running version would have to stop before another like it starts. */
+  stopsFirst: bool,
+  /** How long that would take: its own pause, or else its start. Null if the daemon saw neither. */
+  expectedMs: opt(uint),
+  /** The longest pause of the last release that needed one, or of its rollback. */
+  last: opt(struct({ release: text(pauseIdLength), ms: uint }))
+})
+
+/**
+ * The group in which a node keeps `handover.maxUnavailable`. It is for display only. The browser
+ * code shares this file, so it has no imports.
+ */
+export type NodeGroup = {
+  /** The digest of its value of the `groupBy` label in hex, or empty for the whole channel. */
+  readonly id: string
+  /** Including the node itself, and members that are offline. */
+  readonly members: number
+  readonly maxUnavailable: number
+}

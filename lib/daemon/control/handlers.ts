@@ -1,6 +1,6 @@
 import { OtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
-import type { ControlApi } from '../../net/control/api.ts'
+import type { ControlApi } from '../../net/control/server.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
 import { nameNodes } from '../../core/problems/wording.ts'
 import { withoutRoutes } from '../../core/records/measurement.ts'

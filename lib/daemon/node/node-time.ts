@@ -1,7 +1,6 @@
 import type { Code } from '../../core/base/error-codes.ts'
 import type { TimeMap } from '../../core/base/map-times.ts'
-import { BoundedClock, clockErrorMs } from '../../net/replica/bounded-clock.ts'
-import { Timeline } from '../../net/replica/timeline.ts'
+import { BoundedClock, clockErrorMs, Timeline } from '../../net/replica/bounded-clock.ts'
 import type { NodeDeps, NodePorts } from './dependencies.ts'
 import type { FailStopQueue } from './fail-stop-queue.ts'
 

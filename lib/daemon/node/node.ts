@@ -9,7 +9,7 @@
  * Both run their steps on one queue, so no two steps overlap. All I/O is passed in, which lets
  * tests and the simulator run a node on a virtual clock.
  */
-import type { NodeFigures, NodePace } from '../../core/records/node-pace.ts'
+import type { NodeFigures, NodeGroup, NodePace } from '../../core/records/node-pace.ts'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { orNull, OtaError } from '../../core/base/errors.ts'
 import { Resource, inBackground } from '../../core/base/resource.ts'
@@ -54,7 +54,6 @@ import { explainRelease } from './views/why.ts'
 import type { HoldOptions, ApplyOptions } from './operator/overrides.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import { variablesFault } from './variables-controller.ts'
-import type { NodeGroup } from '../../core/records/node-group.ts'
 
 /** The release a command referred to, and whether the command changed anything. */
 interface ChangeResult {

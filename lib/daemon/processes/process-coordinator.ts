@@ -27,8 +27,13 @@ import { isSelected } from '../../host/deploy/spec/processes.ts'
 import type { ProcessSpec } from '../../host/deploy/spec/runspec-format.ts'
 import { isRunning, type ProcessMonitor } from '../../host/deploy/supervisor/process-monitor.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
-import { processFaults, processRows, type ProcessFacts, type ProcessRow } from './process-status.ts'
-import { runningProcesses } from './running-processes.ts'
+import {
+  processFaults,
+  processRows,
+  runningProcesses,
+  type ProcessFacts,
+  type ProcessRow
+} from './process-status.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 
 /** A server keeps its processes through a pause in service of this length, as in a handover. */

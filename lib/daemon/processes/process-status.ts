@@ -1,8 +1,13 @@
 /** What `status` shows about a release's workers and scheduled jobs, and what is wrong with them. */
-import { MINUTE } from '../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
+import type { ProcessTrouble } from '../../core/processes/process-judge.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import { mainProcess } from '../../core/records/ota-json/process-names.ts'
-import type { RunRecord } from '../../core/records/process-status.ts'
+import type {
+  RunningProcess,
+  RunningProcesses,
+  RunRecord
+} from '../../core/records/process-status.ts'
 import {
   isSelected,
   selectedProcesses,
@@ -11,8 +16,55 @@ import {
 import type { ProcessSpec, RunSpec } from '../../host/deploy/spec/runspec-format.ts'
 import { describeExit, isAlive, isRunning } from '../../host/deploy/supervisor/process-monitor.ts'
 import type { ProcessView } from '../../host/launcher/types.ts'
-import { instanceRow, type InstanceRow } from './running-processes.ts'
-import type { ProcessTrouble } from '../../core/processes/process-judge.ts'
+
+/** A shorter run is not worth two reports to the whole fleet. */
+const reportedAfterMs = 10 * SECOND
+
+export interface InstanceRow {
+  readonly release: string
+  /** `run`: a scheduled run; `background`: the tasks that one has left. */
+  readonly state: 'worker' | 'stopping' | 'run' | 'background'
+  readonly pids: readonly number[]
+  /** When the scheduled run started; null for a worker. */
+  readonly sinceMs: number | null
+}
+
+function instanceRow(view: ProcessView): InstanceRow {
+  const { release, status, pid, dueMs, startedMs, backgroundPids = [] } = view
+  const usual = dueMs === null ? 'worker' : 'run'
+  return {
+    release,
+    state: status === 'ended' ? 'background' : status === 'ending' ? 'stopping' : usual,
+    pids: pid === null ? backgroundPids : [pid],
+    sinceMs: dueMs === null ? null : (startedMs ?? dueMs)
+  }
+}
+
+/** Workers come last, since a full report drops entries from the end. A brief restart changes nothing. */
+export function runningProcesses(
+  instances: readonly ProcessView[],
+  nowMs: number
+): RunningProcesses | undefined {
+  const groups = new Map<string, RunningProcess>()
+  for (const view of instances.filter(isAlive)) {
+    const { release, state, sinceMs } = instanceRow(view)
+    if (view.isFailing || view.startedMs === null) continue
+    if (sinceMs !== null && Math.abs(nowMs - sinceMs) < reportedAfterMs) continue
+    const key = `${view.name} ${release} ${state}`
+    const group = groups.get(key) ?? {
+      name: view.name,
+      release: release.slice(0, 8),
+      state,
+      count: 0,
+      sinceMs
+    }
+    groups.set(key, { ...group, count: group.count + 1 })
+  }
+  const entries = [...groups.values()].toSorted(
+    (a, b) => Number(a.state === 'worker') - Number(b.state === 'worker')
+  )
+  return entries.length === 0 ? undefined : { entries, omitted: 0 }
+}
 
 /** Longer than a change of server takes. */
 const unassignedMs = 4 * MINUTE

@@ -1,7 +1,7 @@
 import { orNull } from '../../core/base/errors.ts'
 import { SECOND } from '../../core/base/units.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
-import type { NodePause } from '../../core/records/node-pause.ts'
+import type { NodePause } from '../../core/records/node-pace.ts'
 import { competeForPort } from './spec/addresses.ts'
 import type { HomeContext } from './spec/installation.ts'
 import { readRunSpec } from './spec/runspec.ts'

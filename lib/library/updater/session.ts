@@ -1,8 +1,10 @@
+import { resolve } from 'node:path'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { equal, toHex } from '../../core/base/bytes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
 import type { Clock } from '../../core/base/ports.ts'
-import { sleep } from '../../core/base/sleep.ts'
 import { Resource } from '../../core/base/resource.ts'
+import { sleep } from '../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
 import { includesId, type DecideInput, type SelfFacts } from '../../core/rollout/state/input.ts'
@@ -10,7 +12,8 @@ import { rolloutMemoryFormat } from '../../core/rollout/state/memory-format.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { findStoredRelease } from '../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
-import { isOtaError } from '../../core/base/errors.ts'
+import { peerAgreement } from '../../net/replica/network.ts'
+import { canReturn } from '../subscribe/can-return.ts'
 import {
   createIo,
   platformOf,
@@ -19,20 +22,20 @@ import {
 } from '../subscribe/components.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
 import { findObstacle, isWithdrawn, nextOffer } from '../subscribe/lost-turn.ts'
-import { isVersion } from '../subscribe/option-names.ts'
+import { bundledKey, type Versions } from '../subscribe/metrics/canary.ts'
+import { MetricMonitor, type MetricVerdict } from '../subscribe/metrics/monitor.ts'
 import { returnsTo, type Installed } from '../subscribe/notices.ts'
+import { isVersion } from '../subscribe/option-names.ts'
 import { findPassedOver } from '../subscribe/passed-over.ts'
 import { restoreReceipts } from '../subscribe/state-file.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import { SubscriptionNode, type Reconciled } from '../subscribe/subscription-node.ts'
-import { canReturn } from '../subscribe/can-return.ts'
-import { MetricMonitor } from '../subscribe/metrics/monitor.ts'
-import { clearSpool, spooledWindows, takeExitWindows } from './metric-recorder.ts'
-import { applyVerdict, versionsOf } from './metric-verdict.ts'
-import { installedFolders } from './installed-folders.ts'
-import { staysOnline } from './options.ts'
 import { BundledVersion } from './bundled-version.ts'
 import { toCheckResult } from './check-result.ts'
+import { downloadVersion, prefetchVersion } from './download.ts'
+import type { OnlineSession, SessionDeps } from './io.ts'
+import { clearSpool, spooledWindows, takeExitWindows } from './metric-recorder.ts'
+import { staysOnline } from './options.ts'
 import { offline, statusFile, statusFormat } from './shared-status.ts'
 import {
   afterFailure,
@@ -44,9 +47,55 @@ import {
   type UpdaterState
 } from './state.ts'
 import type { CheckOptions, CheckResult } from './types.ts'
-import type { OnlineSession, SessionDeps } from './io.ts'
-import { downloadVersion, prefetchVersion } from './download.ts'
-import { peerAgreement } from '../../net/replica/network.ts'
+
+export function versionsOf(state: UpdaterState): Versions {
+  const { current, previous, rollback, streak } = state
+  return {
+    running: lastConfirmed(state)?.id ?? bundledKey,
+    previous: previous?.id ?? bundledKey,
+    sinceMs: current?.confirmedMs ?? null,
+    isRollback: rollback !== null,
+    hasRun: current?.hasRun,
+    streak
+  }
+}
+
+/** Rolls back a regression, and records the failures that are new. Idempotent. */
+function applyVerdict(
+  state: UpdaterState,
+  verdict: MetricVerdict | null,
+  hasBundled: boolean
+): UpdaterState {
+  if (verdict === null) return state
+  const { release, failures, message } = verdict
+  if (failures.length === 0)
+    return state.current?.id === release ? afterRollback(state, hasBundled) : state
+  return failures
+    .filter((id) => !state.failures.some((failure) => failure.id === id))
+    .reduce(
+      (next, id) =>
+        afterFailure(
+          next,
+          { id, release, cause: 'health', message, isRegression: true },
+          hasBundled
+        ),
+      state
+    )
+}
+
+/** The folders that may hold a release: its download, and the version that the installer shipped. */
+async function installedFolders(
+  { store, options: { bundled, running, version } }: SessionDeps,
+  { id, label }: { readonly id: string; readonly label: string }
+): Promise<readonly string[]> {
+  const { current, staged, previous, prefetched } = await store.read()
+  const isInstalled = prefetched === id || [current, staged, previous].some((one) => one?.id === id)
+  const mayBeBundled = running === undefined ? (version ?? label) === label : running === id
+  return [
+    ...(isInstalled ? [store.path('versions', id)] : []),
+    ...(bundled !== undefined && mayBeBundled ? [resolve(bundled)] : [])
+  ]
+}
 
 /** A turn can take several decisions, each of which needs a sync after the one before. */
 const syncsMax = 6

@@ -2,10 +2,26 @@ import { rm } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { fromText } from '../../core/base/bytes.ts'
 import { EXIT } from '../../core/base/error-codes.ts'
-import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { isOtaError, OtaError, type Facts } from '../../core/base/errors.ts'
 import { socketLineBytesMax } from '../../core/base/limits.ts'
 import { Resource } from '../../core/base/resource.ts'
-import type { ControlApi } from './api.ts'
+
+/** The node operations exposed on the control socket. */
+export interface ControlApi {
+  /** The node's status as JSON: running and next release, peers, freshness. */
+  status(): Promise<object>
+  /** Explains why a release (id prefix of 6 or more characters; null: newest) is not installed. */
+  why(release: string | null): Promise<object>
+  /** The trust state as JSON, for `ota-node trust`. */
+  trust(): Promise<object>
+  /**
+   * Runs an operator command such as `hold` or `apply`. Rejects with `OtaError`: `USAGE` for an
+   * unknown command, `NOTHING_TO_DO`, `ROLLBACK_REFUSED`.
+   */
+  command(name: string, args: Readonly<Record<string, string>>): Promise<object>
+  /** Subscribes to events. Returns a function that unsubscribes. */
+  onEvent(listener: (event: string, facts: Facts) => void): () => void
+}
 
 /**
  * Serves the control API over HTTP on a home's Unix socket. File permissions (folder 0700, socket

@@ -28,7 +28,7 @@ import type { PublisherContext } from '../context.ts'
 import type { SigningKey } from '../keys/key-store.ts'
 import { toLine } from '../../core/trust/z32-file.ts'
 import { normalizeLine } from '../../core/base/user-text.ts'
-import { readFileOfKind } from '../keys/file-kinds.ts'
+import { readFileOfKind } from '../keys/card.ts'
 import { inviteChannelsExtension } from '../../core/records/authority/key-record.ts'
 
 const LABELS_MAX = 16

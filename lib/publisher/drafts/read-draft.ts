@@ -3,7 +3,7 @@ import { DelegatingError, orNull } from '../../core/base/errors.ts'
 import type { PublisherContext } from '../context.ts'
 import { draftFromStatement, readRequest, type Draft } from './request.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { findByIdPrefix } from '../../core/trust/find-by-id-prefix.ts'
+import { findByIdPrefix } from '../../core/trust/z32.ts'
 
 /** Loads a draft from a request file or by the id of a stored statement. */
 export async function readDraft(

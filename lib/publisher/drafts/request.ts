@@ -22,7 +22,7 @@ import { verify } from '../../core/trust/keys.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
-import { readFileOfKind } from '../keys/file-kinds.ts'
+import { readFileOfKind } from '../keys/card.ts'
 import type { ReleaseAnswer } from './orphaned-releases.ts'
 
 /** A statement awaiting signatures. */

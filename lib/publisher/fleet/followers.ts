@@ -1,7 +1,7 @@
 /** Sums up a public network's followers. There may be thousands, and their reports decide nothing. */
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
-import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
+import { followerSpreadOf } from '../../core/records/authority/policy-extensions.ts'
 import { describeReason } from '../../core/records/describe-reason.ts'
 import {
   countSpreadMs,

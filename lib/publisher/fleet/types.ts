@@ -5,10 +5,8 @@
 import type { Outlook, Problem } from '../../core/problems/problem.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import type { RunningProcesses } from '../../core/records/process-status.ts'
-import type { NodeFigures, NodePace } from '../../core/records/node-pace.ts'
-import type { NodePause } from '../../core/records/node-pause.ts'
+import type { NodeFigures, NodeGroup, NodePace, NodePause } from '../../core/records/node-pace.ts'
 import type { Observation } from '../../core/records/observation.ts'
-import type { NodeGroup } from '../../core/records/node-group.ts'
 import type { ProcessChecks } from '../../core/records/process-checks.ts'
 import type { StatusReason } from '../../core/records/status-reason.ts'
 

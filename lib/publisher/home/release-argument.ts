@@ -2,13 +2,12 @@
 import type { Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
-import { findByIdPrefix } from '../../core/trust/find-by-id-prefix.ts'
+import { findByIdPrefix, toShortZ32 } from '../../core/trust/z32.ts'
 import type { NarrowReleases } from '../../core/trust/queries/resolve-release.ts'
 import { storedReleases } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder, conflictingReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 
 export interface LabelScope {

@@ -1,6 +1,10 @@
-/** Cards: self-signed files with a signer's public keys. */
-import type { Bytes } from '../../core/base/bytes.ts'
+/**
+ * The files that signers exchange: cards, which are self-signed files with a signer's public keys, and
+ * how to tell a card from a request, an answer or an invite.
+ */
+import { equal, fromText, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
+import type { Disk } from '../../core/base/ports.ts'
 import {
   cardCanonical,
   decodeCard,
@@ -8,9 +12,33 @@ import {
   type Card
 } from '../../core/records/signer-exchange.ts'
 import { isKey, verify } from '../../core/trust/keys.ts'
+import { readLineFile } from '../../core/trust/z32-file.ts'
 import type { PublisherContext } from '../context.ts'
 import type { KeyInfo } from './key-codec.ts'
-import { readFileOfKind } from './file-kinds.ts'
+
+/** File headers, used to report when the wrong kind of file is given. */
+const KINDS: Readonly<Record<string, string>> = {
+  request: 'upswell/request/1',
+  answer: 'upswell/answer/1',
+  card: 'upswell/card/1',
+  invite: 'upswell/invite/1',
+  key: 'upswell/key/1'
+}
+
+export async function readFileOfKind(disk: Disk, kind: string, path: string): Promise<Bytes> {
+  const bytes = await readLineFile(disk, path)
+  checkFileKind(bytes, kind, path)
+  return bytes
+}
+
+/** Throws `WRONG_TYPE` for an Upswell file of a different kind. */
+export function checkFileKind(bytes: Bytes, want: string, path: string): void {
+  for (const [kind, head] of Object.entries(KINDS)) {
+    const tag = fromText(head)
+    if (kind === want || !equal(bytes.subarray(0, tag.byteLength), tag)) continue
+    throw new OtaError('WRONG_TYPE', `${path} is a ${kind} file, need a ${want} file`)
+  }
+}
 
 export async function createCard(
   info: Omit<KeyInfo, 'isExternal'>,

@@ -3,14 +3,13 @@ import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
-import { findByIdPrefix } from '../../core/trust/find-by-id-prefix.ts'
+import { findByIdPrefix, fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import {
   revokedAtMs,
   type Revocations,
   type Revocations as Revokes
 } from '../../core/trust/revocations.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherHome } from '../trust-store.ts'
 import { isSameSlot, readKnownNodes, type KnownNode, type KnownSlot } from './known-nodes.ts'
 

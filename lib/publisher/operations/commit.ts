@@ -2,9 +2,20 @@
 import type { Authority } from '../../core/authority/authority.ts'
 import { equal, isZero, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { attempt, isOtaError, OtaError } from '../../core/base/errors.ts'
-import { escapeText, pluralize } from '../../core/base/format-text.ts'
+import { escapeText, pluralize, shellQuote } from '../../core/base/format-text.ts'
+import { permanentStatementsMax } from '../../core/base/limits.ts'
 import { SECOND } from '../../core/base/units.ts'
-import type { PublisherContext, Operation } from '../context.ts'
+import { retirementOf } from '../../core/records/authority/control.ts'
+import { normaliseEntries } from '../../core/records/authority/signature-entries.ts'
+import { encodeStatement, type Entry } from '../../core/records/authority/statement.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { drawValues } from '../../core/trust/draw.ts'
+import { admit, type AdmissionVerdict } from '../../core/trust/intake/admit.ts'
+import { roleMembers } from '../../core/trust/state/quorum.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { Operation, PublisherContext } from '../context.ts'
+import { referencedTrustId } from '../drafts/draft-trust.ts'
+import { lapsingChanges } from '../drafts/kept-revocations.ts'
 import {
   checkNoOrphans,
   countUnlistedAnswers,
@@ -13,7 +24,22 @@ import {
   mergeReleaseSignatures,
   type TrustCarryover
 } from '../drafts/orphaned-releases.ts'
+import { outdatedError, refuseTakenNumber, whyOutdated } from '../drafts/outdated-draft.ts'
+import { nextDrawNumber } from '../drafts/release.ts'
 import { draftName, type Draft } from '../drafts/request.ts'
+import { requireRoomForChannel } from '../drafts/retire.ts'
+import { requireQuorum, tally, type SignatureCount } from '../drafts/tally.ts'
+import { isUnsynced, markSynced } from '../home/restored-home.ts'
+import { warnOfExpiry } from '../home/trust-renewal.ts'
+import { signingSlots } from '../keys/signing-journal.ts'
+import { withPeer } from '../network/peer-session.ts'
+import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
+import { pruneOldCores } from '../network/release-cores.ts'
+import { buildCores, waitForCopies, type Copies } from '../network/seeding.ts'
+import { syncHome, type ConnectedHome } from '../network/sync-home.ts'
+import type { SyncNeed } from '../network/sync-need.ts'
+import { refuseStaleKey } from '../private/usable-record.ts'
+import { openAuthorityFor, requireAuthority, writeJoin } from '../trust-store.ts'
 import { warnOfEnrolChanges } from './enrol-warnings.ts'
 import {
   publishRepeats,
@@ -21,30 +47,32 @@ import {
   requireRevocationsKept,
   trustChangeOf
 } from './repeat-revocations.ts'
-import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
-import { pruneOldCores } from '../network/release-cores.ts'
-import { buildCores, waitForCopies, type Copies } from '../network/seeding.ts'
-import { withPeer } from '../network/peer-session.ts'
-import { requireQuorum, tally, type SignatureCount } from '../drafts/tally.ts'
 import { loadTrusts } from './sign.ts'
-import { openAuthorityFor, requireAuthority, writeJoin } from '../trust-store.ts'
-import { normaliseEntries } from '../../core/records/authority/signature-entries.ts'
-import { encodeStatement, type Entry } from '../../core/records/authority/statement.ts'
-import type { Trust } from '../../core/records/authority/trust.ts'
-import { admit, type AdmissionVerdict } from '../../core/trust/intake/admit.ts'
-import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { syncHome, type ConnectedHome } from '../network/sync-home.ts'
-import { referencedTrustId } from '../drafts/draft-trust.ts'
-import { outdatedError, refuseTakenNumber, whyOutdated } from '../drafts/outdated-draft.ts'
-import { isUnsynced, markSynced } from '../home/restored-home.ts'
-import type { SyncNeed } from '../network/sync-need.ts'
-import { warnOfExpiry } from '../home/trust-renewal.ts'
-import { signingSlots } from '../keys/signing-journal.ts'
-import { retirementOf } from '../../core/records/authority/control.ts'
-import { refuseStaleKey } from '../private/usable-record.ts'
-import { lapsingChanges } from '../drafts/kept-revocations.ts'
-import { limitWarnings } from '../drafts/limit-warnings.ts'
-import { requireRoomForChannel } from '../drafts/retire.ts'
+
+const warnedShare = 0.75
+
+function limitWarnings(trustState: TrustState): readonly string[] {
+  const { trust } = trustState
+  if (trust === null) return []
+  const next = nextDrawNumber(trustState)
+  const warnings = roleMembers(trust.body, 'draw').flatMap(({ label, draw }) => {
+    const used = next - (draw?.first ?? 0)
+    if (used < warnedShare * drawValues) return []
+    const name = escapeText(label)
+    return `draw signer "${name}" has ${Math.max(0, drawValues - used)} values left; replace its key: ota-publish trust rotate --drop ${shellQuote(name)} --add CARD`
+  })
+  const permanent = [
+    trustState.controls.filter(({ body }) => body.action !== 'widen'),
+    trustState.releases.filter(({ body }) => body.floor.tag !== 'none'),
+    trustState.eras
+  ].map((all) => all.filter(({ body }) => equal(body.head.trustId, trust.id)).length)
+  const most = Math.max(...permanent)
+  if (most < warnedShare * permanentStatementsMax) return warnings
+  return [
+    ...warnings,
+    `trust ${trust.body.version} has used ${most} of its ${permanentStatementsMax} pauses, aborts, floors or eras; a new trust starts again: ota-publish trust propose`
+  ]
+}
 
 /** How long to wait for a longer copy of a local feed from peers before appending to it. */
 const SETTLE_MS = 2 * SECOND

@@ -44,7 +44,7 @@ import { planRules, trustRules } from '../../core/evidence/modes.ts'
 import {
   withAcceptedFindings,
   type FindingKind
-} from '../../core/records/authority/accepted-findings.ts'
+} from '../../core/records/authority/policy-extensions.ts'
 
 /** Releases are named by label or id prefix. Null leaves a value to the plan or the default. */
 export interface ReleaseSettings {

@@ -1,7 +1,7 @@
 /** Tells when a `widen`, a `resume` or an `abort` would have no effect. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { analysisCodes, type StatusReport } from '../../core/records/status-report.ts'
-import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
+import { followerSpreadOf } from '../../core/records/authority/policy-extensions.ts'
 import { firstStageMs } from '../../core/rollout/state/first-stage.ts'
 import { hasPassed, isRetrying } from '../../core/evidence/reports/reporter.ts'
 import { outcomeOf, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'

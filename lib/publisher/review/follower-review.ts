@@ -1,7 +1,7 @@
 /** Says what a release means for the followers, who are in no other figure of its review. */
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
-import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
+import { followerSpreadOf } from '../../core/records/authority/policy-extensions.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import {
   countSpreadMs,

@@ -11,7 +11,11 @@ import {
   isPaced,
   runsReleaseCommand
 } from '../../core/records/authority/pace-extension.ts'
-import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
+import {
+  acceptedNamesOf,
+  followerSpreadOf,
+  strataOf
+} from '../../core/records/authority/policy-extensions.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import {
@@ -26,14 +30,12 @@ import { toShortZ32 } from '../../core/trust/z32.ts'
 import { diffDocuments, type Difference } from '../../core/artifact/diff.ts'
 import { withAssetPrefetch } from '../pack/asset-rollout.ts'
 import { metricsOf, stopsOf } from '../../core/rollout/plan/gate-extensions.ts'
-import { strataOf } from '../../core/records/authority/strata-extension.ts'
 import { unknownInPolicy } from '../../core/records/authority/statement-body.ts'
 import {
   asCheckedRollback,
   asHotfix,
   withoutStages
 } from '../../core/rollout/plan/immediate-plan.ts'
-import { acceptedNamesOf } from '../../core/records/authority/accepted-findings.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 
 export interface PlanReview {

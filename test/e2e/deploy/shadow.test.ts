@@ -7,7 +7,7 @@ import { probeCapabilities } from '../../../lib/host/deploy/host-capabilities.ts
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
 import { shadowCapabilities } from '../../../lib/host/deploy/background-jobs.ts'
 import { formatShadowReport } from '../../../lib/host/deploy/shadow/report.ts'
-import { changedPaths } from '../../../lib/host/deploy/shadow/decoy-state.ts'
+import { changedPaths } from '../../../lib/host/deploy/shadow/jail-run.ts'
 import { overLimit } from '../../../lib/host/deploy/shadow/app-observer.ts'
 import {
   inlineOtaJson,

@@ -13,7 +13,7 @@ import {
 import { draftName } from '../../../publisher/drafts/request.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText, pluralize } from '../../../core/base/format-text.ts'
-import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
+import { findByIdPrefix } from '../../../core/trust/z32.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { releaseName } from '../../../publisher/release/select.ts'

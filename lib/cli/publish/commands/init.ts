@@ -1,17 +1,22 @@
 import { feedKey } from '../../../core/artifact/core-hasher.ts'
-import { shellQuote } from '../../../core/base/format-text.ts'
 import { DelegatingError, OtaError } from '../../../core/base/errors.ts'
+import { shellQuote } from '../../../core/base/format-text.ts'
 import { DAY } from '../../../core/base/units.ts'
+import { isPrivate } from '../../../core/records/authority/privacy.ts'
+import type { Trust } from '../../../core/records/authority/trust.ts'
+import { name as nameCodec } from '../../../core/records/codec/primitives.ts'
 import type { Card } from '../../../core/records/signer-exchange.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import {
   describeMissingFeeds,
-  explainTrust,
   draftInitialTrust,
+  explainTrust,
   trustWarnings,
   type Builder,
   type InitialTrustOptions
 } from '../../../publisher/drafts/initial-trust.ts'
+import type { Draft } from '../../../publisher/drafts/request.ts'
+import { signDraft } from '../../../publisher/drafts/sign.ts'
 import { readCard } from '../../../publisher/keys/card.ts'
 import {
   createKey,
@@ -21,12 +26,6 @@ import {
   wipeKey,
   type SigningKey
 } from '../../../publisher/keys/key-store.ts'
-import type { Draft } from '../../../publisher/drafts/request.ts'
-import { signDraft } from '../../../publisher/drafts/sign.ts'
-import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { refuseOtherNetwork, requireAuthority } from '../../../publisher/trust-store.ts'
-import { name as nameCodec } from '../../../core/records/codec/primitives.ts'
-import { checkText, createPublisherContext, wroteMessage, writeRequest } from '../io.ts'
 import {
   addressesForInvite,
   advertisedAddress,
@@ -34,11 +33,44 @@ import {
   saveSettings,
   settingsPath
 } from '../../../publisher/network/settings.ts'
+import { refuseOtherNetwork, requireAuthority } from '../../../publisher/trust-store.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { checkText, createPublisherContext, writeRequest, wroteMessage } from '../io.ts'
 import { readAddressFlags } from '../network-options.ts'
-import { issueInvites } from './invite.ts'
-import { openRoleKey } from '../signing-helpers.ts'
 import { keyMemory, newPassphrase } from '../open-key.ts'
-import { networkKindLines } from '../output/network-kind.ts'
+import { openRoleKey } from '../signing-helpers.ts'
+import { issueInvites } from './invite.ts'
+
+const givenUp = 'automatic halts, quick rollouts and node names'
+
+/** Says which kind of network a first trust creates, and whose reports count in it. */
+function networkKindLines(trust: Trust): readonly string[] {
+  if (trust.membership === 'open') {
+    return [
+      'this network is open: anyone with the join string can run a node, and every node counts in a rollout',
+      `anyone can forge reports, so --open gives up ${givenUp}; any stranger can block a release until the signers widen it`,
+      'a public network, with --enroller CARD or --solo --slots N instead, keeps all of those, and anyone can still follow it'
+    ]
+  }
+  if (isPrivate(trust)) {
+    return [
+      'this network is private: only members, the nodes with an invite, can read its releases and count in a rollout',
+      ...(trust.access === 'any'
+        ? ["anyone can connect to it, and read release notes and nodes' statuses"]
+        : [])
+    ]
+  }
+  if (trust.access === 'members') {
+    return [
+      'this network admits only members, the nodes with an invite; its releases are not encrypted'
+    ]
+  }
+  return [
+    'this network is public: anyone with the join string can follow it and read its releases',
+    'only members, the nodes with an invite, count in a rollout; followers can neither block nor advance one',
+    `--open would count every node, but gives up ${givenUp}`
+  ]
+}
 
 const MEMBERS_MAX = 64
 /** Flags that cannot be combined with `--solo`. */

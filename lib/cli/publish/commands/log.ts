@@ -5,7 +5,7 @@ import type { ParsedStatement } from '../../../core/trust/state/known-statement.
 import { refusals } from '../../../core/trust/queries/release-permission.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { listFirst, pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
-import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
+import { findByIdPrefix } from '../../../core/trust/z32.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { signerLabels } from '../../../publisher/drafts/control.ts'
 import { draftFromStatement } from '../../../publisher/drafts/request.ts'

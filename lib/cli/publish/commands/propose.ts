@@ -25,7 +25,7 @@ import { openSyncedHome } from '../home.ts'
 import {
   findingKinds,
   type FindingKind
-} from '../../../core/records/authority/accepted-findings.ts'
+} from '../../../core/records/authority/policy-extensions.ts'
 import { trustRules } from '../../../core/evidence/modes.ts'
 
 /** A sequence number is a u32. */

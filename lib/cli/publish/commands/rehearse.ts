@@ -1,48 +1,91 @@
-import { fromText } from '../../../core/base/bytes.ts'
-import { OtaError, orNull } from '../../../core/base/errors.ts'
+import { alloc, fromText } from '../../../core/base/bytes.ts'
+import { orNull, OtaError } from '../../../core/base/errors.ts'
+import { formatTable, pluralize, shellJoin } from '../../../core/base/format-text.ts'
+import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import { PPM } from '../../../core/base/units.ts'
+import { planRules } from '../../../core/evidence/modes.ts'
+import {
+  endorserOf,
+  withApprovalExtensions
+} from '../../../core/records/authority/approval-extensions.ts'
 import { withVerify } from '../../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
-import { metricsOf, withGateExtensions } from '../../../core/rollout/plan/gate-extensions.ts'
 import { analysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
+import type { FindRelease } from '../../../core/rollout/plan/field-readers.ts'
+import { metricsOf, withGateExtensions } from '../../../core/rollout/plan/gate-extensions.ts'
+import { compilePlan } from '../../../core/rollout/plan/presets.ts'
+import { describeWaits } from '../../../core/rollout/state/wait.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import {
+  protectOpenNetwork,
+  readPlan,
+  withDefaultPace
+} from '../../../publisher/drafts/read-plan.ts'
 import type { SimulationOptions } from '../../../publisher/sim/options.ts'
 import { summariseRuns, type SimulationResult } from '../../../publisher/sim/result.ts'
 import { defaultRequestRate } from '../../../publisher/sim/traffic-model.ts'
 import { isWorkloadName } from '../../../publisher/sim/workloads.ts'
-import { formatTable, pluralize, shellJoin } from '../../../core/base/format-text.ts'
+import { openAuthority } from '../../../publisher/trust-store.ts'
 import { withoutFlags } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import { createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
-import {
-  readPlan,
-  protectOpenNetwork,
-  withDefaultPace
-} from '../../../publisher/drafts/read-plan.ts'
 import { rehearsalPage } from '../rehearsal/html-report.ts'
-import { adoptionChart, distributionChart } from '../rehearsal/text-charts.ts'
-import { runSimulation } from '../rehearsal/run-simulation.ts'
-import { anyRelease, toSimulatedPolicy } from '../rehearsal/simulated-policy.ts'
 import {
+  describeFaults,
   formatEffect,
   readFaults,
-  describeFaults,
   type InjectedFaults
 } from '../rehearsal/injected-faults.ts'
+import { runSimulation } from '../rehearsal/run-simulation.ts'
+import { adoptionChart, distributionChart } from '../rehearsal/text-charts.ts'
 import {
   evidenceText,
   finalStateLine,
-  shadowLines,
-  stallLines,
-  stageRows,
   runSummaryLine,
+  shadowLines,
+  stageRows,
+  stallLines,
   summaryLines,
   unfinishedReasonLines
 } from '../rehearsal/text-report.ts'
-import type { PublisherContext } from '../../../publisher/context.ts'
-import { planRules } from '../../../core/evidence/modes.ts'
-import { openAuthority } from '../../../publisher/trust-store.ts'
-import { describeWaits } from '../../../core/rollout/state/wait.ts'
+
+export interface SimulatedPolicy {
+  readonly policy: Policy
+  /** Conditions assumed to be met. */
+  readonly given: readonly string[]
+}
+
+/** Resolves any release name; the simulation does not use them. */
+const anyRelease: FindRelease = () => ({ id: alloc(32), order: { epoch: 0, seq: 0 } })
+
+/** Removes approvals, start and end times, and targeting, which would block a simulation. */
+function toSimulatedPolicy(policy: Policy): SimulatedPolicy {
+  const { plan, targeting, approvals, time, mode, ext } = policy
+  const allNodes = compilePlan('short', { nodes: plan.nodes }).targeting
+  const stages = plan.stages.filter((stage) => stage.population === 0)
+  const needsApproval = mode.level !== 'auto' || mode.consent === 'ask'
+  const conditions: readonly (readonly [string, boolean])[] = [
+    ['approvals', needsApproval || plan.stages.some(({ approve }) => approve !== 0)],
+    ['votes', approvals.votesNeedPpm > 0],
+    ['attestations', approvals.attest > 0],
+    ['endorsement', endorserOf(ext) !== 'none'],
+    ['for whom it is', JSON.stringify({ ...targeting, selector: '' }) !== JSON.stringify(allNodes)],
+    ['start and end', time.startAtMs > 0 || time.endAtMs > 0],
+    ['nodes of the broken release', stages.length < plan.stages.length]
+  ]
+  return {
+    given: conditions.filter(([, isAssumed]) => isAssumed).map(([name]) => name),
+    policy: {
+      ...policy,
+      mode: { ...mode, level: 'auto', consent: 'none' },
+      plan: { ...plan, stages: stages.map((stage) => ({ ...stage, approve: 0 })) },
+      approvals: { ...approvals, votesNeedPpm: 0, attest: 0 },
+      time: { ...time, startAtMs: 0, endAtMs: 0 },
+      targeting: allNodes,
+      ext: withApprovalExtensions(ext, { ballot: null, endorser: null })
+    }
+  }
+}
 
 const NODES_MAX = 1_000_000
 const FOLLOWERS_MAX = 100_000

@@ -24,7 +24,7 @@ import { lastTrustOf, withEnrolKey, type EnrolKey } from '../enrol-key.ts'
 import { selectRoleKey } from '../signing-helpers.ts'
 import { withSyncedView, type SyncedView } from '../synced-view.ts'
 import { openHome } from '../home.ts'
-import { readFileOfKind } from '../../../publisher/keys/file-kinds.ts'
+import { readFileOfKind } from '../../../publisher/keys/card.ts'
 
 const DELIVERY_MS = 10 * SECOND
 

@@ -22,7 +22,7 @@ import {
 } from '../release/publish-release.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
-import { readFileOfKind } from '../../../publisher/keys/file-kinds.ts'
+import { readFileOfKind } from '../../../publisher/keys/card.ts'
 import {
   draftFromStatement,
   draftName,

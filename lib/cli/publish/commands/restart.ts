@@ -4,7 +4,7 @@ import { escapeText, listFirst, pluralize } from '../../../core/base/format-text
 import { MINUTE } from '../../../core/base/units.ts'
 import { countServers } from '../../../core/problems/wording.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
-import { restartNode, type RestartResult } from '../../../publisher/remote/restart-node.ts'
+import { restartNode, type RestartResult } from '../../../publisher/remote/remote-session.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { serviceNames } from '../output/nodes.ts'
 import { withRemoteNodes } from '../remote-nodes.ts'

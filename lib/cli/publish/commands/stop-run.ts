@@ -8,7 +8,7 @@ import {
 } from '../../../core/records/ota-json/process-names.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { NodeRow } from '../../../publisher/fleet/types.ts'
-import { restartNode } from '../../../publisher/remote/restart-node.ts'
+import { restartNode } from '../../../publisher/remote/remote-session.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { serviceNames } from '../output/nodes.ts'
 import { withRemoteNodes } from '../remote-nodes.ts'

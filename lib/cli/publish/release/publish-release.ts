@@ -111,7 +111,7 @@ import { SECOND } from '../../../core/base/units.ts'
 import { askSigners, requestFileOf, type Asking } from '../cosigning/ask-signers.ts'
 import { authorDelegate } from '../cosigning/delegates.ts'
 import { planSigning } from '../signing-jobs.ts'
-import { acceptedFindingsOf } from '../../../core/records/authority/accepted-findings.ts'
+import { acceptedFindingsOf } from '../../../core/records/authority/policy-extensions.ts'
 
 /** If the last signature arrives just within `--timeout`, nodes get this long to fetch the release. */
 const deliveryMs = 10 * SECOND

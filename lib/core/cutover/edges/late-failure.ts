@@ -7,14 +7,25 @@ import { backoffMs } from '../../base/backoff.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { findRow, type Decision } from '../../blame/blame.ts'
 import { lateReportRows, lateRetryRows, lateTestRows, trafficRows } from '../../blame/other-rows.ts'
-import type { SlotEvent } from '../events.ts'
+import type { Event, SlotEvent } from '../events.ts'
+import {
+  blameFailure,
+  followsBoot,
+  isCompleted,
+  mayRollBackByItself,
+  whereItWorked
+} from '../failure-blame.ts'
 import { quarantineKind } from '../failure-reasons.ts'
+import { lateFailureOf, type LateFailure } from '../failure-state.ts'
 import { isCrashLoop } from '../restart-backoff.ts'
+import { findRollbackTarget, type RollbackTarget } from '../rollback-target.ts'
 import type { CutoverState } from '../state.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
-import { hasOldFailedOnData } from './failed-conversion.ts'
+import { isWorking } from '../version-health.ts'
+import { hasOldFailedOnData, noteFailureOutput } from './failed-conversion.ts'
 import { failureReason } from './failure-reason.ts'
 import { isBefore, isRestartOp } from './operation.ts'
+import { endPendingFailure, followInTrial } from './pending-failure.ts'
 import {
   beginTest,
   canOverlap,
@@ -26,16 +37,7 @@ import {
   updateLateFailure
 } from './previous-version-test.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
-import { findRollbackTarget, type RollbackTarget } from '../rollback-target.ts'
-import {
-  blameFailure,
-  followsBoot,
-  isCompleted,
-  mayRollBackByItself,
-  whereItWorked
-} from '../failure-blame.ts'
-import { commit } from './trial.ts'
-import { lateFailureOf, type LateFailure } from '../failure-state.ts'
+import { awaitRecovery, commit } from './trial.ts'
 
 /** Bad health must last this long, beyond the release's own `badFor`. */
 const badHealthMs = 30 * SECOND
@@ -179,7 +181,7 @@ export function endTrialForTest(step: StepBuilder, event: SlotEvent): void {
 }
 
 /** Makes a completed release's failure after a boot a late one, which a late service cannot roll back. */
-export function endTrialAfterBoot(step: StepBuilder): void {
+function endTrialAfterBoot(step: StepBuilder): void {
   const { state, nowMs } = step
   const isInTrial = state.op?.state === 'trial' && !isRestartOp(state.op)
   if (isInTrial && isCompleted(state) && followsBoot(state, nowMs)) commit(step)
@@ -244,7 +246,7 @@ export function isTrafficExcused(state: CutoverState, nowMs: number): boolean {
 }
 
 /** Whether a committed release should be serving, with no handover or rollback in progress. */
-export function isSupervising({ pointer, op, pending, suspended, fault }: CutoverState): boolean {
+function isSupervising({ pointer, op, pending, suspended, fault }: CutoverState): boolean {
   if (pointer === null || suspended.includes(pointer.release)) return false
   return fault === null && pending === null && (op === null || isBefore(op.state, 'cutover'))
 }
@@ -253,4 +255,35 @@ function clear(step: StepBuilder): void {
   stopTest(step)
   step.failure(null)
   step.set({ lastDecision: null })
+}
+
+/** In a rollback, a healthy main process serves until the old version is back. */
+export function onProcessFinding(
+  step: StepBuilder,
+  { live, release, finding, facts }: Extract<Event, { tag: 'process-finding' }>
+): boolean {
+  const { fault, slots } = step.state
+  const slot = slots[live]
+  if (live !== step.state.live || slot?.release !== release) return false
+  step.slot(live, { ...slot, finding })
+  if (fault !== null) return true
+  endPendingFailure(step)
+  if (finding !== undefined && finding.status !== 'starting') endTrialAfterBoot(step)
+  const { op } = step.state
+  if (finding === undefined || finding.status === 'starting') {
+    if (!isWorking(step.state)) return true
+    if (op?.state === 'trial' && op.deadline === null) commit(step)
+    else if (op?.state === 'stuck' && op.from === null) awaitRecovery(step, op)
+    return true
+  }
+  const { reason } = finding
+  noteFailureOutput(step, release, facts.loggedConnectionError === true)
+  // While the node switches versions, or handles a failure of the web process, those rows decide.
+  const isSettled = isSupervising(step.state) && lateFailureOf(step.state) === null
+  if (op?.state !== 'trial' && !isSettled) return true
+  const row = blameFailure(step.state, { tag: 'finding', finding, facts, nowMs: step.nowMs })
+  if (op?.state === 'trial') followInTrial(step, row, reason)
+  else if (row.action === 'wait') step.follow(row)
+  else rollBackCommitted(step, reason, row)
+  return true
 }

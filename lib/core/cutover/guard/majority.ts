@@ -1,5 +1,5 @@
 /** Tells whether `handover.maxUnavailable` keeps enough of a group running for a quorum. */
-import type { NodeGroup } from '../../records/node-group.ts'
+import type { NodeGroup } from '../../records/node-pace.ts'
 
 type Size = Pick<NodeGroup, 'members' | 'maxUnavailable'>
 

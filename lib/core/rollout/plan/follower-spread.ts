@@ -1,7 +1,7 @@
 /** The periods over which the followers of a public network upgrade. */
 import { MINUTE } from '../../base/units.ts'
 import { planRules } from '../../evidence/modes.ts'
-import { followerSpreadOf } from '../../records/authority/follower-extension.ts'
+import { followerSpreadOf } from '../../records/authority/policy-extensions.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { immediateTimes } from './immediate-plan.ts'

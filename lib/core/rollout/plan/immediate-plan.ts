@@ -8,7 +8,7 @@ import {
   withImmediate,
   withReleaseCommand
 } from '../../records/authority/pace-extension.ts'
-import { withFollowerSpread } from '../../records/authority/follower-extension.ts'
+import { withFollowerSpread } from '../../records/authority/policy-extensions.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 
 /** The times of an immediate rollout, whatever its signed plan says. */

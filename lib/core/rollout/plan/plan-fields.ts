@@ -6,7 +6,7 @@ import { normalizeNote } from '../../base/user-text.ts'
 import { defaultAnalysisTerms as usualTerms } from '../../records/authority/analysis-extension.ts'
 import type { Endorser } from '../../records/authority/approval-extensions.ts'
 import type { Waypoint, Window } from '../../records/authority/policy.ts'
-import { strataMax, stratumBytesMax } from '../../records/authority/strata-extension.ts'
+import { strataMax, stratumBytesMax } from '../../records/authority/policy-extensions.ts'
 import { fromZ32 } from '../../trust/z32.ts'
 import {
   count,

@@ -8,10 +8,9 @@ import {
   ballotWeightMax,
   withApprovalExtensions
 } from '../../records/authority/approval-extensions.ts'
-import { withFollowerSpread } from '../../records/authority/follower-extension.ts'
+import { withFollowerSpread, withStrata } from '../../records/authority/policy-extensions.ts'
 import { isIntermittent as hasIntermittentPlan } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
-import { withStrata } from '../../records/authority/strata-extension.ts'
 import { defaultPolicy } from './defaults.ts'
 import {
   rejectField,

@@ -7,7 +7,7 @@ import { planRules } from '../../../core/evidence/modes.ts'
 import {
   acceptedFindingsOf,
   type FindingKind
-} from '../../../core/records/authority/accepted-findings.ts'
+} from '../../../core/records/authority/policy-extensions.ts'
 import {
   acceptsErrorOutput,
   acceptsGuesses,

@@ -8,7 +8,7 @@ import { openContext } from '../../../../lib/publisher/open-context.ts'
 import { wasSkippedForNewer } from '../../../../lib/publisher/release/queue.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { acceptedFindingsOf } from '../../../../lib/core/records/authority/accepted-findings.ts'
+import { acceptedFindingsOf } from '../../../../lib/core/records/authority/policy-extensions.ts'
 
 useFastKeyDerivation()
 

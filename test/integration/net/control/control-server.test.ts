@@ -7,9 +7,8 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { isOtaError, OtaError, type Facts } from '../../../../lib/core/base/errors.ts'
 import { socketLineBytesMax } from '../../../../lib/core/base/limits.ts'
-import type { ControlApi } from '../../../../lib/net/control/api.ts'
+import { ControlServer, type ControlApi } from '../../../../lib/net/control/server.ts'
 import { callDaemon, type DaemonRequest } from '../../../../lib/net/control/client.ts'
-import { ControlServer } from '../../../../lib/net/control/server.ts'
 
 type Listener = (event: string, facts: Facts) => void
 

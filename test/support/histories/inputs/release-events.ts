@@ -1,7 +1,7 @@
 /** Releases with another plan than the default, and the approvals that they wait for. */
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { withApprovalExtensions } from '../../../../lib/core/records/authority/approval-extensions.ts'
-import { withFollowerSpread } from '../../../../lib/core/records/authority/follower-extension.ts'
+import { withFollowerSpread } from '../../../../lib/core/records/authority/policy-extensions.ts'
 import { withLastingBlock } from '../../../../lib/core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import type { Release } from '../../../../lib/core/records/authority/release.ts'

@@ -9,7 +9,7 @@ import {
   pluralize,
   suggest
 } from '../../../../lib/core/base/format-text.ts'
-import { findByIdPrefix } from '../../../../lib/core/trust/find-by-id-prefix.ts'
+import { findByIdPrefix, toZ32 } from '../../../../lib/core/trust/z32.ts'
 import {
   formatDuration,
   formatShare,
@@ -18,7 +18,6 @@ import {
   parseShare,
   parseSize
 } from '../../../../lib/core/base/quantities.ts'
-import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 
 function usageError(fn: () => unknown): string {
   try {

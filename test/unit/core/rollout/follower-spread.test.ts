@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { followerSpreadOf } from '../../../../lib/core/records/authority/follower-extension.ts'
+import { followerSpreadOf } from '../../../../lib/core/records/authority/policy-extensions.ts'
 import { withImmediate } from '../../../../lib/core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import { countSpreadMs } from '../../../../lib/core/rollout/plan/follower-spread.ts'

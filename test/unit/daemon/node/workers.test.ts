@@ -2,7 +2,7 @@
 import test, { type TestContext } from 'brittle'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { withAcceptedFindings } from '../../../../lib/core/records/authority/accepted-findings.ts'
+import { withAcceptedFindings } from '../../../../lib/core/records/authority/policy-extensions.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import type { TrafficPort } from '../../../../lib/core/records/measurement.ts'
 import {

@@ -8,7 +8,7 @@ import {
   encodeStatusReport,
   type StatusReport
 } from '../../../../lib/core/records/status-report.ts'
-import { runningProcesses } from '../../../../lib/daemon/processes/running-processes.ts'
+import { runningProcesses } from '../../../../lib/daemon/processes/process-status.ts'
 import type { ProcessView } from '../../../../lib/host/launcher/types.ts'
 import { formatTime } from '../../../../lib/host/system/date-time.ts'
 
