@@ -25,7 +25,7 @@ import type { PatchProcessMessage } from './patch-messages.ts'
 /** A window up to this size, with its source, takes less than a second. */
 const SMALL_BYTES = MIB
 /** Twice the peak of a process with the largest window, so that half of the memory stays free. */
-const BYTES_PER_PROCESS = { fast: GIB, best: 4 * GIB }
+const BYTES_PER_PROCESS = { urgent: GIB, fast: GIB, best: 4 * GIB }
 /** Baseline memory of the patch process (measured: 73 to 86 MiB). */
 const BASE_BYTES = 88 * MIB
 /** Memory per tree entry (measured with 10,000 entries: 164 MiB of a 166 MiB budget). */
@@ -75,7 +75,8 @@ export async function makePatches(
     const bytes = parts.reduce((sum, { size }) => sum + size, 0)
     if (bytes <= SMALL_BYTES) return await inThisProcess(job, onProgress)
     // With nothing to diff, the work is on the thread pool, and quick enough to await.
-    const isQuick = job.effort === 'fast' && job.source.parts.length === 0 && memoryBytes === null
+    const isQuickEffort = job.effort === 'fast' || job.effort === 'urgent'
+    const isQuick = isQuickEffort && job.source.parts.length === 0 && memoryBytes === null
     const child = limit(async () => {
       if (!isQuick) return await inChild(job, { signal, env }, onProgress)
       signal.throwIfAborted()

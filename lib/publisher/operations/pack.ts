@@ -18,6 +18,7 @@ import type { MissingTree } from '../patches/base-trees.ts'
 import {
   defaultPatchBases,
   namedBases,
+  patchFilter,
   type BaseFilter,
   type PatchBase,
   type PatchBaseQuery
@@ -51,6 +52,11 @@ export interface PatchSettings {
   readonly from: readonly string[]
   readonly memoryBytes: number | null
   readonly compression: 'fast' | 'best'
+  /**
+   * Set for a release that cannot wait. It returns the only bases that get a patch which takes
+   * time, and such a patch is made with less effort.
+   */
+  readonly urgentBases?: ((bases: readonly PatchBase[]) => readonly PatchBase[]) | undefined
   /** Replaces the search for base trees in this home. */
   readonly findTrees?: PatchCoreRequest['findTrees']
   /** Filters the default bases. By default, those known to be of another app are left out. */
@@ -157,17 +163,19 @@ async function buildPatchCore(
   }
   const isSameApp: BaseFilter = async ({ artifact }) =>
     ((await cachedOtaJson(publisher, artifact.treeDigest)) ?? otaJson).name === otaJson.name
+  const { mayBeBase = isSameApp, urgentBases } = settings
+  const bases = await selectPatchBases(publisher, baseArgs, file.artifact, mayBeBase)
+  // Whoever asks for certain patches, or for the best, gets them.
+  const isExplicit = baseArgs.length > 0 || settings.compression === 'best'
+  const slowFrom = urgentBases?.(bases).map(({ release }) => release.id)
   return await makePatchCore(operation, publisher, {
     ...settings,
+    compression: isExplicit || urgentBases === undefined ? settings.compression : 'urgent',
+    isWorthPatching: isExplicit ? () => true : patchFilter(slowFrom),
     folder: file.folder,
     platform: file.artifact.platform,
     pack,
-    bases: await selectPatchBases(
-      publisher,
-      baseArgs,
-      file.artifact,
-      settings.mayBeBase ?? isSameApp
-    ),
+    bases,
     onMissing: (trees) => {
       const [first] = trees
       if (baseArgs.length > 0 && first !== undefined) throw missingTreeError(operation, first)

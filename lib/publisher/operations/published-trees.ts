@@ -8,7 +8,7 @@ import type { Disk } from '../../core/base/ports.ts'
 import { batchDisk } from '../../host/system/batch-disk.ts'
 import { OtaError, errorMessage, isOtaError, attempt } from '../../core/base/errors.ts'
 import { escapeText, listFirst } from '../../core/base/format-text.ts'
-import { SECOND, formatSize, MIB } from '../../core/base/units.ts'
+import { SECOND } from '../../core/base/units.ts'
 import type { ReleaseStore } from '../../net/feed/release-store.ts'
 import {
   type Artifact,
@@ -22,6 +22,7 @@ import { releaseCores } from '../../core/records/authority/privacy.ts'
 import { syncUntil, type PeerSession } from '../network/peer-session.ts'
 import { finishPack } from './pack.ts'
 import type { ReleaseContent } from './propose.ts'
+import { byteProgress } from '../pack/pack-work.ts'
 import { leastVersion } from '../pack/older-nodes.ts'
 import { cachedManifest, cachedOtaJson } from '../pack/pack.ts'
 import {
@@ -42,8 +43,6 @@ import { releaseName } from '../release/select.ts'
 const CONNECT_MS = 15 * SECOND
 /** Time for connected peers to say which cores they have. */
 const ANSWER_MS = 4 * SECOND
-/** A patch that replaces up to this much takes less than a second to make. */
-const QUICK_PATCH_BYTES = 2 * MIB
 
 /** Like `findBaseTrees`, but uses the session's store and downloads the trees it lacks. */
 export function baseTreeFinder(operation: Operation, session: PeerSession): typeof findBaseTrees {
@@ -101,9 +100,8 @@ export async function publishedContent(
         : source
     })
     const packs: ReleasePack[] = []
-    const replacedBytesMax = isInstalled ? QUICK_PATCH_BYTES : Infinity
     for (const tree of trees)
-      packs.push(await withPatches(operation, session, tree, replacedBytesMax))
+      packs.push(await withPatches(operation, session, tree, isInstalled))
     return { packs, source: plainSource }
   })
 }
@@ -154,7 +152,7 @@ async function withPatches(
   operation: Operation,
   session: PeerSession,
   { published, toPatch: pack, ...content }: PublishedTree,
-  replacedBytesMax: number
+  isInstalled: boolean
 ): Promise<ReleasePack> {
   if (pack === null) return content
   const { file, otaJson } = content
@@ -168,22 +166,23 @@ async function withPatches(
         }
         if (hasSolidStream(pack, 'fast')) await extractChanged({ entries: [] })
         // First, so that the chunks which a base shares with them are decompressed only once.
-        for (const { artifact } of replacedBytesMax === Infinity ? bases : []) {
+        for (const { artifact } of isInstalled ? [] : bases) {
           const manifest = await cachedManifest(publisher, artifact.treeDigest)
           if (manifest !== null) await extractChanged(manifest)
         }
-        const found = await findBaseTrees(publisher, bases, { ...options, store, replacedBytesMax })
+        const found = await findBaseTrees(publisher, bases, { ...options, store })
         for (const { tree } of found.trees)
           if (tree.isSkipped !== true) await extractChanged(tree.manifest)
         return found
       })
     )
   }
+  const urgentBases = isInstalled ? () => [] : undefined
   const result = await finishPack(
     operation,
     session.publisher,
     { file, otaJson, pack, exclude: [] },
-    { enabled: true, from: [], memoryBytes: null, compression: 'fast', findTrees }
+    { enabled: true, from: [], memoryBytes: null, compression: 'fast', findTrees, urgentBases }
   )
   return { ...content, file: result.file }
 }
@@ -262,9 +261,10 @@ async function download(
     isDone: () => offered().length === cores.length
   })
   for (const core of offered()) {
-    out.progress(what, formatSize(core.bytes))
+    const show = byteProgress(session.publisher, operation, what)
+    show(0, core.bytes)
     try {
-      await store.fetchCore(core, { signal })
+      await store.fetchCore(core, { signal, onProgress: (now) => show(now.bytes, now.bytesNeeded) })
     } catch (error) {
       if (!isOtaError(error, 'NO_PEERS') && !isOtaError(error, 'TIMEOUT')) throw error
       out.warn(`cannot download an earlier release: ${errorMessage(error)}`)

@@ -2,11 +2,12 @@
 import type { Manifest } from '../../core/artifact/manifest.ts'
 import { packTree, type Pack, type PackOptions } from '../../core/artifact/pack.ts'
 import type { KnownHashes } from '../../core/artifact/scan.ts'
+import type { Bytes } from '../../core/base/bytes.ts'
 import { errorMessage, orNull } from '../../core/base/errors.ts'
 import { formatProgress } from '../../core/base/format-progress.ts'
 import { FileCache } from '../../host/system/file-cache.ts'
 import { CompressPool } from '../../host/workers/compress-pool.ts'
-import type { PublisherContext, PublisherPaths, Operation } from '../context.ts'
+import type { PublisherContext, PublisherPaths, Operation, OperationOptions } from '../context.ts'
 
 /** A dry run only reads the cache. Without `out`, nothing is reported. */
 export type PackOperation = Pick<Operation, 'dryRun'> &
@@ -89,15 +90,30 @@ async function packOnce(
   }
 }
 
+export type ByteProgress = (bytes: number, totalBytes: number) => void
+
 /** Returns a function that shows the bytes done and the time left, counted from its first call. */
 export function byteProgress(
   { clock }: PublisherContext,
-  { out }: PackOperation,
+  { out }: Partial<Pick<OperationOptions, 'out'>>,
   phase: string
-): (bytes: number, totalBytes: number) => void {
+): ByteProgress {
   let startMs: number | null = null
   return (bytes, totalBytes) => {
     startMs ??= clock.steadyMs()
-    out?.progress(phase, formatProgress(bytes, totalBytes, clock.steadyMs() - startMs))
+    out?.progress(phase, formatProgress(bytes, totalBytes, clock.steadyMs() - startMs), true)
+  }
+}
+
+/** Passes blocks on, and reports how many bytes have been taken. */
+export async function* counted(
+  blocks: AsyncIterable<Bytes>,
+  totalBytes: number,
+  onProgress: ByteProgress
+): AsyncGenerator<Bytes> {
+  let bytes = 0
+  for await (const block of blocks) {
+    yield block
+    onProgress((bytes += block.byteLength), totalBytes)
   }
 }

@@ -4,14 +4,13 @@ import type { Disk } from '../../core/base/ports.ts'
 import { encodeManifest, treeDigest } from '../../core/artifact/manifest.ts'
 import type { BaseTree } from '../../core/artifact/patch/chunk-download.ts'
 import { extractBase, type ExtractBaseOptions } from '../../core/artifact/patch/extract-base.ts'
-import type { PackedFolder } from '../../core/artifact/local-tree-index.ts'
 import { scanTree } from '../../core/artifact/scan.ts'
 import { noop } from '../../core/base/noop.ts'
 import type { ReleaseStore } from '../../net/feed/release-store.ts'
 import { batchDisk } from '../../host/system/batch-disk.ts'
 import type { PublisherContext } from '../context.ts'
 import { packedFolder } from '../pack/pack.ts'
-import type { PatchBase } from './bases.ts'
+import type { PatchBase, PatchFilter } from './bases.ts'
 import { recoverRestoredHome } from '../home/restored-home.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { requestHomeLock } from '../home/home-locks.ts'
@@ -32,9 +31,10 @@ export interface FoundTrees {
   readonly missing: readonly MissingTree[]
 }
 
-interface FindOptions extends Pick<ExtractBaseOptions, 'replacedBytesMax'> {
+interface FindOptions {
   /** The tree being packed. */
-  readonly to: PackedFolder
+  readonly to: ExtractBaseOptions['next']
+  readonly isWorthPatching: PatchFilter
   readonly scratch: string
   readonly signal: AbortSignal
   readonly store?: ReleaseStore
@@ -47,7 +47,7 @@ interface FindOptions extends Pick<ExtractBaseOptions, 'replacedBytesMax'> {
 export async function findBaseTrees(
   publisher: PublisherContext,
   bases: readonly PatchBase[],
-  { to, scratch, signal, store: openStore, replacedBytesMax }: FindOptions
+  { to, scratch, signal, store: openStore, isWorthPatching }: FindOptions
 ): Promise<FoundTrees> {
   const found: { base: PatchBase; tree: BaseTree }[] = []
   const missing: MissingTree[] = []
@@ -68,7 +68,7 @@ export async function findBaseTrees(
           next: to,
           into,
           signal,
-          replacedBytesMax
+          isWorthPatching: (update) => isWorthPatching(base, update)
         }))
       if (typeof tree === 'string') missing.push({ base, why: tree })
       else found.push({ base, tree })

@@ -1,17 +1,23 @@
 /** Selects the earlier releases to make patches from. */
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import { maxPatchBases } from '../../core/artifact/patch/pack-patches.ts'
+import { MIB } from '../../core/base/units.ts'
+import type { UpdateSize } from '../../core/artifact/patch/extract-base.ts'
+import { maxPatchBases, smallDownloadBytes } from '../../core/artifact/patch/pack-patches.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
-import { toShortZ32 } from '../../core/trust/z32.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { findArtifact } from '../../core/records/authority/platforms.ts'
 import { requireRelease } from '../drafts/release.ts'
 
 /** Patches from older releases are rarely used but just as costly to make. */
 const BASES_PER_CHANNEL = 3
+/** A patch that replaces up to this much takes less than a second to make. */
+const QUICK_PATCH_BYTES = 2 * MIB
+/** A patch that replaces this much takes seconds, however little has changed. */
+const SLOW_PATCH_BYTES = 64 * MIB
 
 /** An earlier release and its tree for the platform that is packed. */
 export interface PatchBase {
@@ -20,6 +26,34 @@ export interface PatchBase {
 }
 
 export type BaseFilter = (base: PatchBase) => Promise<boolean>
+
+/** Whether a base gets a patch. Without one, its nodes download the chunks that they lack. */
+export type PatchFilter = (base: PatchBase, update: UpdateSize) => boolean
+
+/**
+ * Leaves out a slow patch that would save little. If a release cannot wait, `slowFrom` names the only
+ * releases from which it gets patches that are not quick to make.
+ */
+export function patchFilter(slowFrom?: readonly Bytes[]): PatchFilter {
+  return ({ release }, { replacedBytes, chunkBytes }) => {
+    if (replacedBytes <= QUICK_PATCH_BYTES) return true
+    if (replacedBytes >= SLOW_PATCH_BYTES && chunkBytes < smallDownloadBytes) return false
+    return slowFrom?.some((id) => equal(id, release.id)) ?? true
+  }
+}
+
+/** Sorts by how many nodes run each base, and then puts those of the channel first. */
+export function mostUsedFirst(
+  bases: readonly PatchBase[],
+  channel: string,
+  running: readonly (string | null)[]
+): readonly PatchBase[] {
+  const counts = Map.groupBy(running, (id) => id)
+  const users = ({ release }: PatchBase): number =>
+    counts.get(toZ32(release.id))?.length ?? 0
+  const isOwn = ({ release }: PatchBase): number => Number(release.body.channel === channel)
+  return bases.toSorted((a, b) => users(b) - users(a) || isOwn(b) - isOwn(a))
+}
 
 export interface PatchBaseQuery {
   readonly trustState: TrustState

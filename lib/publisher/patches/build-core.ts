@@ -14,7 +14,7 @@ import type { PublisherContext, Operation } from '../context.ts'
 import { byteProgress, workCache } from '../pack/pack-work.ts'
 import type { Lint } from '../pack/size-lint.ts'
 import { removeAbandonedWorkFolders, withWorkFolder } from '../home/work-folder.ts'
-import type { PatchBase } from './bases.ts'
+import type { PatchBase, PatchFilter } from './bases.ts'
 import { patchFile, cachePatches } from '../home/patch-cache.ts'
 import type { Downloads } from './download-sizes.ts'
 import { findBaseTrees, type MissingTree } from './base-trees.ts'
@@ -34,6 +34,7 @@ export interface PatchCoreRequest {
   /** `--patch-memory`; null allows up to 2 GB per core. */
   readonly memoryBytes: number | null
   readonly compression: Compression
+  readonly isWorthPatching: PatchFilter
   readonly findTrees?: typeof findBaseTrees | undefined
   /** Called with unavailable base trees before patching starts; may throw. */
   readonly onMissing: (missing: readonly MissingTree[]) => void
@@ -53,9 +54,11 @@ export async function makePatchCore(
   await removeAbandonedWorkFolders(publisher)
   await disk.makeFolder(publisher.paths.packs, 0o700)
   return await withWorkFolder(publisher, async (work) => {
+    if (bases.length > 0) operation.out.progress('making patches', 'reading earlier releases')
     const { trees, missing } = await findTrees(publisher, bases, {
       scratch: work,
       to: request,
+      isWorthPatching: request.isWorthPatching,
       signal
     })
     request.onMissing(missing)

@@ -45,8 +45,10 @@ import {
   type ReleaseSettings
 } from '../../../publisher/operations/propose.ts'
 import { findPending, type PendingRelease } from '../../../publisher/operations/pending.ts'
-import { sameAppFilter } from '../../../publisher/operations/channel-defaults.ts'
+import { sameAppFilter, type ChannelSettings } from '../../../publisher/operations/channel-defaults.ts'
 import { baseTreeFinder } from '../../../publisher/operations/published-trees.ts'
+import { mostUsedFirst } from '../../../publisher/patches/bases.ts'
+import { onlineNodes } from '../../../publisher/release/sync-fleet.ts'
 import { AppFolder } from '../../../publisher/suggest/app-folder.ts'
 import { requireAuthority } from '../../../publisher/trust-store.ts'
 import { decodeAnswer } from '../../../core/records/signer-exchange.ts'
@@ -83,7 +85,7 @@ export async function release(context: CommandContext): Promise<CommandResult> {
     for (const tree of rest) all.push(await scanInput(context, publisher, tree, settings.channel))
     return all
   }
-  const packing = { publisher, channel: settings.channel, patches }
+  const packing = { publisher, settings, patches }
   if (answers[0] !== undefined) {
     const all = await scan()
     const answered = await findAnswered(publisher, answers[0], all[0])
@@ -124,9 +126,12 @@ async function finishPacks(
   context: CommandContext,
   session: PeerSession,
   all: ScannedTrees,
-  { publisher, channel, patches }: Packing
+  { publisher, settings: { channel, isHotfix }, patches }: Packing
 ): Promise<ReleaseContent['packs']> {
   const findTrees = baseTreeFinder(context, session)
+  const running = isHotfix === true ? onlineNodes(session, channel).map((node) => node.release) : null
+  const urgentBases: PatchSettings['urgentBases'] =
+    running === null ? undefined : (bases) => mostUsedFirst(bases, channel, running).slice(0, 1)
   const packs = []
   const needs = new Map(
     all.flatMap(({ required }) => (required ? [[required.version, required]] : []))
@@ -136,6 +141,7 @@ async function finishPacks(
     const { file } = await finishPack(context, publisher, tree, {
       ...patches,
       findTrees,
+      urgentBases,
       mayBeBase: sameAppFilter(context, session, channel, tree.otaJson)
     })
     packs.push({ file, otaJson: tree.otaJson })
@@ -145,7 +151,7 @@ async function finishPacks(
 
 interface Packing {
   readonly publisher: PublisherContext
-  readonly channel: string
+  readonly settings: ChannelSettings
   readonly patches: PatchSettings
 }
 

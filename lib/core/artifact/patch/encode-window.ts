@@ -9,6 +9,7 @@ import { packStream, compressedSize, type Effort } from './stream-compression.ts
 import { literalStreams, streamNames, encodeStreams, type PatchStreams } from './streams.ts'
 import { MatchFinder } from './match-finder.ts'
 import { alignTarget, type AlignmentParams } from './align.ts'
+import { alignSparsely } from './sparse-align.ts'
 import { suffixArray } from './suffix-array.ts'
 
 /** Plain data, so that it can be sent to another process. */
@@ -62,7 +63,8 @@ async function diff(
     return literalStreams(target)
   }
   if (effort === 'best') return await findBestStreams(source, target)
-  return findStreamsQuickly(source, target, onProgress)
+  if (effort !== 'urgent') return findStreamsQuickly(source, target, onProgress)
+  return encodeStreams(source, target, alignSparsely(source, target, onProgress))
 }
 
 type Choice = Pick<AlignmentParams, 'threshold' | 'perBit'>

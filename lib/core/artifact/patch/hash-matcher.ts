@@ -4,7 +4,7 @@ import { KIB, MIB } from '../../base/units.ts'
 import { alignTarget, type AlignmentParams, type Matches } from './align.ts'
 import { encodeStreams, type PatchStreams } from './streams.ts'
 import { isMostlyText, isTextAt, textBlockBytes } from './text-detection.ts'
-import { rangesToSearch, viewOf } from './unchanged-runs.ts'
+import { countDifferent, rangesToSearch, viewOf } from './unchanged-runs.ts'
 import type { ByteRange } from './windows.ts'
 
 interface SearchParams extends AlignmentParams {
@@ -49,8 +49,7 @@ export function findStreamsQuickly(
 class HashMatcher implements Matches {
   readonly source: Bytes
   readonly target: Bytes
-  readonly #source: DataView
-  readonly #target: DataView
+  readonly #views: { readonly source: DataView; readonly target: DataView }
   readonly #index: GramIndex
   #block = -1
   #params: SearchParams = forBinary
@@ -59,8 +58,7 @@ class HashMatcher implements Matches {
   constructor(source: Bytes, target: Bytes) {
     this.source = source
     this.target = target
-    this.#source = viewOf(source)
-    this.#target = viewOf(target)
+    this.#views = { source: viewOf(source), target: viewOf(target) }
     this.#index = buildIndex(source, target)
   }
 
@@ -85,7 +83,7 @@ class HashMatcher implements Matches {
     let bestGain = -32
     // One of these grams is at an indexed position of any match.
     for (let gram = k; gram <= last; gram += 1) {
-      const hash = hashGram(this.#target, gram, mask)
+      const hash = hashGram(this.#views.target, gram, mask)
       let from = starts[hash >>> shift] as number
       let to = starts[(hash >>> shift) + 1] as number
       if (to - from > 2 * neighbours) {
@@ -118,21 +116,16 @@ class HashMatcher implements Matches {
   #differentAhead(at: number, k: number): number {
     const left = Math.min(this.source.length - at, this.target.length - k)
     if (at < 0 || left < lookAheadBytes) return lookAheadBytes
-    let counts = 0
-    for (let i = 0; i < lookAheadBytes; i += 4) {
-      const bits = this.#source.getInt32(at + i, true) ^ this.#target.getInt32(k + i, true)
-      // Adds 1 to each byte of `counts` whose byte of `bits` is not zero.
-      counts += ((((bits & 0x7f7f7f7f) + 0x7f7f7f7f) | bits) >>> 7) & 0x01010101
-    }
-    return Math.imul(counts, 0x01010101) >>> 24
+    return countDifferent(this.#views, at, k, lookAheadBytes)
   }
 
   #commonLength(at: number, k: number): number {
     const { source, target } = this
     const limit = Math.min(source.length - at, target.length - k, maxMatchBytes)
+    const views = this.#views
     let same = 0
     for (; same + 4 <= limit; same += 4) {
-      const bits = this.#source.getInt32(at + same, true) ^ this.#target.getInt32(k + same, true)
+      const bits = views.source.getInt32(at + same, true) ^ views.target.getInt32(k + same, true)
       if (bits !== 0) return same + ((31 - Math.clz32(bits & -bits)) >>> 3)
     }
     while (same < limit && source[at + same] === target[k + same]) same += 1

@@ -45,16 +45,19 @@ export interface TreeOnDisk {
   readonly isVerified?: boolean
 }
 
-export type Compression = 'fast' | 'best'
+/** `urgent` is like `fast`, but spends less time on a large patch, which then is larger. */
+export type Compression = 'urgent' | 'fast' | 'best'
 
 /** Memory needed per byte of window while generating a patch. */
 const bytesPerWindowByte = 20
 /** The same for a solid stream, which needs no index (measured: 15). */
 const bytesPerSolidByte = 16
 const minWindowBytes = MIB
-const maxWindowBytes = { best: 64 * MIB, fast: windowBytesMax }
+const maxWindowBytes = { best: 64 * MIB, fast: windowBytesMax, urgent: windowBytesMax }
 /** Up to this many new bytes, high compression takes about a second. */
 const smallTargetBytes = 2 * MIB
+/** Up to this many, even an urgent patch is made with the usual effort, in about two seconds. */
+const mediumTargetBytes = 8 * MIB
 
 export interface MakePatchOptions {
   /** Memory limit in bytes (`--patch-memory`). A lower limit means smaller windows. */
@@ -92,8 +95,7 @@ export async function makePatch(
   const target = new ConcatenatedFiles(disk, to.folder, delta.targets)
   const windows = await planWindows(delta, { source, target }, from === null, options)
   if (windows.length > windowsMax) return null
-  const isSmall = target.size <= smallTargetBytes
-  const effort = options.compression !== 'fast' ? 'best' : isSmall ? 'high' : 'fast'
+  const effort = effortFor(target.size, options.compression)
   const encoded = await encodeWindows(disk, { source, target, windows, effort }, options)
   const packedDelta = await packStream(delta.bytes, effort)
   const bytes = encodePatch({
@@ -115,6 +117,12 @@ export async function makePatch(
     if (!window.isCached) await options.cache?.put(window.key, encodeCached(window.streams))
   }
   return { bytes, lgwin: requiredWindowBits(streams) }
+}
+
+function effortFor(targetBytes: number, compression: Compression = 'best'): Effort {
+  if (compression === 'best') return 'best'
+  if (targetBytes <= smallTargetBytes) return 'high'
+  return targetBytes <= mediumTargetBytes ? 'fast' : compression
 }
 
 export function digestOf(tree: TreeOnDisk): Bytes {

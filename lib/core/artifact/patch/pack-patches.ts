@@ -23,6 +23,9 @@ import {
 /** Maximum number of earlier releases per patch core. Most of the gain is from the last three. */
 export const maxPatchBases = 8
 
+/** A download of chunks below this size takes about a second on a slow link, so a patch gains little. */
+export const smallDownloadBytes = 1_000_000
+
 /** Download size of an update from one earlier release. */
 export interface BaseCost {
   readonly treeDigest: Bytes
@@ -66,7 +69,7 @@ const largeTreeMinBytes = 8 * MIB
  * `best` bounds memory, since a patch core is assembled in it. A solid stream compresses and stores
  * the whole tree a second time at every release, so `fast` makes one only where that costs nothing.
  */
-const solidBytesMax = { best: 512 * MIB, fast: 256 * KIB }
+const solidBytesMax = { best: 512 * MIB, fast: 256 * KIB, urgent: 256 * KIB }
 
 /** Whether `packPatches` tries a solid stream, for which it reads every file. */
 export function hasSolidStream(
@@ -112,7 +115,11 @@ export async function packPatches(
   }
   const solid = worthwhileSolid(patches[bases.length] ?? null, pack)
   if (solid !== null) routes.push({ kind: 'solid', patch: solid })
-  if (routes.every(({ kind }) => kind === 'base')) return null
+  // If chunks are left as the better way, the index still tells nodes and signers how few they are.
+  const hasFewChunks = costs.some(
+    ({ chunkBytes }, index) => bases[index]?.isSkipped === true && chunkBytes < smallDownloadBytes
+  )
+  if (routes.every(({ kind }) => kind === 'base') && !hasFewChunks) return null
   const blocks = layOutBlocks(routes)
   const hasher = new CoreHasher()
   for (const block of blocks) hasher.push(block)

@@ -9,8 +9,11 @@ import type { StreamDescriptor, PackedStream, StreamCodec } from './stream-descr
 import { badPatch } from '../byte-codec.ts'
 import { isMostlyText } from './text-detection.ts'
 
-/** `high` is for patches so small that slow settings cost little time. */
-export type Effort = 'fast' | 'high' | 'best'
+/**
+ * `urgent` is for the large patches of a hotfix, and `high` for patches so small that slow settings
+ * cost little time.
+ */
+export type Effort = 'urgent' | 'fast' | 'high' | 'best'
 
 /** From this size a fast pass first tests whether the stream is compressible. */
 const probeMinBytes = MIB
@@ -55,11 +58,12 @@ interface Settings {
   readonly bits: number
 }
 
-function quickSettings(raw: Bytes, effort: 'fast' | 'high'): Settings {
+function quickSettings(raw: Bytes, effort: Exclude<Effort, 'best'>): Settings {
   const size = raw.byteLength
   const bits = usedBits.normal
   if (size <= (effort === 'high' ? 256 : 32) * KIB) return { quality: 11, bits }
   if (effort === 'high' && size <= 2 * MIB) return { quality: 10, bits }
+  if (effort === 'urgent') return { quality: 2, bits: usedBits.text }
   if (size <= MIB) return { quality: 9, bits }
   if (size <= longStreamBytes) return { quality: 6, bits }
   // At low qualities, brotli searches for distant repeats only with a large window.

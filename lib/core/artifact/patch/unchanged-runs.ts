@@ -33,6 +33,22 @@ export function commonLength(
   return same
 }
 
+/** Counts the different bytes among `size` from `at` and from `k`. `size` is a multiple of 4 below 256. */
+export function countDifferent(
+  { source, target }: { readonly source: DataView; readonly target: DataView },
+  at: number,
+  k: number,
+  size: number
+): number {
+  let counts = 0
+  for (let i = 0; i < size; i += 4) {
+    const bits = source.getInt32(at + i, true) ^ target.getInt32(k + i, true)
+    // Adds 1 to each byte of `counts` whose byte of `bits` is not zero.
+    counts += ((((bits & 0x7f7f7f7f) + 0x7f7f7f7f) | bits) >>> 7) & 0x01010101
+  }
+  return Math.imul(counts, 0x01010101) >>> 24
+}
+
 /**
  * The ascending ranges of the source in which matches must be searched. If at least half of the
  * target repeats long runs of the source, they leave out the inner parts of those runs.

@@ -118,7 +118,7 @@ test('a rollback makes no slow patch to the files that nodes still have', slow, 
   const rollBack = async (to: string): Promise<string> =>
     (await team.run('a', 'rollback', '--to', to, '--alone', '--yes')).stdout
   for (const version of ['1', '2', '3', '4']) await release(version)
-  t.ok(/download +at most/.test(await rollBack('3')), 'not to the previous release')
+  t.ok(/download +[\d.]+ kB from/.test(await rollBack('3')), 'chunks, for the previous release')
   t.ok(/download +\d+ B from "3"/.test(await rollBack('2')), 'nodes may have removed an older one')
 })
 

@@ -9,6 +9,8 @@ import { extractBase } from '../../../../lib/core/artifact/patch/extract-base.ts
 import { findStreamsQuickly } from '../../../../lib/core/artifact/patch/hash-matcher.ts'
 import { inTurn, makePatch, splitAround } from '../../../../lib/core/artifact/patch/make-patch.ts'
 import { packPatches } from '../../../../lib/core/artifact/patch/pack-patches.ts'
+import { alignSparsely } from '../../../../lib/core/artifact/patch/sparse-align.ts'
+import { encodeStreams } from '../../../../lib/core/artifact/patch/streams.ts'
 import { rangesToSearch } from '../../../../lib/core/artifact/patch/unchanged-runs.ts'
 import type { PatchWindow } from '../../../../lib/core/artifact/patch/windows.ts'
 import { unpackTree } from '../../../../lib/core/artifact/unpack.ts'
@@ -31,6 +33,36 @@ async function treeOf(t: TestContext, spec: TreeSpec) {
   return { folder, manifest: (await packTree(disk, folder)).manifest }
 }
 
+const findStreamsSparsely: typeof findStreamsQuickly = (source, target, onProgress) =>
+  encodeStreams(source, target, alignSparsely(source, target, onProgress))
+
+test('the sparse search follows moved and relinked code past new data', async (t) => {
+  const source = noise(400 * KIB)
+  for (const [every, cut] of [[61, 150_001], [23, 7], [200, 399_000]] as const) {
+    const relinked = source.map((byte, at) => (at % every === 0 ? byte + 1 : byte))
+    const target = concat([relinked.subarray(cut), noise(50_000, 2), relinked.subarray(0, cut)])
+    const streams = findStreamsSparsely(source, target, noop)
+    t.ok(equal(await applyStreams(source, target.length, streams), target))
+    t.ok(streams.extra.length < 53_000, `${streams.extra.length} literal bytes`)
+    t.ok(streams.differences.length < source.length / every + 500)
+  }
+})
+
+test('a base that is left without a patch is listed with its few chunks, and not extracted', async (t) => {
+  const top = await t.tmp()
+  const big = noise(MIB)
+  const old = await packFolder(await writeTree(`${top}/old`, { big }))
+  const folder = await writeTree(`${top}/now`, { big: big.with(500_000, (big[500_000] ?? 0) ^ 1) })
+  const next = { folder, pack: (await packFolder(folder)).pack }
+  const [into, signal] = [`${top}/base`, new AbortController().signal]
+  const base = await extractBase(disk, { ...old, next, into, signal, isWorthPatching: () => false })
+  t.is(await disk.stat(into), null)
+  const patches = await packPatches(disk, { to: next, bases: [base], compression: 'fast' })
+  t.is(patches?.core.blocks, 1, 'only the index')
+  t.is(patches?.costs[0]?.patchBytes, null)
+  t.ok((patches?.costs[0]?.chunkBytes ?? Infinity) < 300 * KIB)
+})
+
 test('any mix of moved, edited and new data round-trips', async (t) => {
   const old = concat([prose(9_000), noise(9_000), new Uint8Array(3_000)])
   const part = fc.tuple(fc.nat(old.length), fc.nat(6_000), fc.constantFrom(0, 1, 9, 50))
@@ -42,8 +74,11 @@ test('any mix of moved, edited and new data round-trips', async (t) => {
         old.subarray(at, at + size).map((byte, i) => (i % every === 0 ? byte + at : byte))
       )
       const [source, target] = [old.subarray(0, sourceSize), concat(edited)]
-      const streams = findStreamsQuickly(source, target, noop)
-      return equal(await applyStreams(source, target.length, streams), target)
+      for (const find of [findStreamsQuickly, findStreamsSparsely]) {
+        const streams = find(source, target, noop)
+        if (!equal(await applyStreams(source, target.length, streams), target)) return false
+      }
+      return true
     }),
     { numRuns: 200 }
   )
