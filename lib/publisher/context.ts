@@ -54,7 +54,7 @@ export interface OperationOptions {
   /** Null selects the operation's default timeout. */
   readonly timeoutMs: number | null
   readonly out: {
-    progress(activity: string, status: string): void
+    progress(activity: string, status: string, isLong?: boolean): void
     /** Receives verbose diagnostics. */
     detail(message: string): void
     /** `forOthers` names the commands in the message that someone else must run. */

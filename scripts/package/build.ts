@@ -7,7 +7,7 @@ import { installFolder, writeDeb } from './deb.ts'
 import { architectureOf, unmetNeeds } from './elf.ts'
 import { listFiles } from './files.ts'
 import { versionOf } from './runtime.ts'
-import { PackageError } from './tools.ts'
+import { PackageError, reportStep } from './tools.ts'
 import { assembleTree } from './tree.ts'
 
 export const formats = ['deb', 'archive'] as const
@@ -32,6 +32,7 @@ export function buildPackages(options: BuildOptions): readonly string[] {
   const work = mkdtempSync(join(tmpdir(), 'upswell-package-'))
   try {
     const tree = join(work, 'upswell')
+    reportStep(`collecting the runtime, the program and its dependencies for ${arch.name}`)
     assembleTree(tree, { node, arch, scratch: join(work, 'npm') })
     const nodeRemedy = 'pass --node with a build from nodejs.org'
     if (options.anyNode !== true) requirePortableRuntime(tree, nodeRemedy)
@@ -42,14 +43,17 @@ export function buildPackages(options: BuildOptions): readonly string[] {
     const files: string[] = []
     if (options.formats.includes('deb')) {
       const file = resolve(out, `upswell_${VERSION}_${arch.debian}.deb`)
+      reportStep(`compressing ${basename(file)}`)
       cpSync(tree, join(work, 'deb', installFolder), { recursive: true })
       writeDeb(join(work, 'deb'), { file, version: VERSION, arch, level, node: versionOf(node) })
       files.push(file)
     }
     if (options.formats.includes('archive')) {
       const file = resolve(out, `upswell-${VERSION}-linux-${arch.name}.tar.xz`)
+      reportStep('fetching the C++ libraries')
       addLibraries(tree, arch)
       if (options.anyNode !== true) requirePortableRuntime(tree, 'carry another build of GCC')
+      reportStep(`compressing ${basename(file)}`)
       writeArchive(tree, file, level)
       files.push(file)
     }

@@ -7,7 +7,7 @@ import { errorMessage } from '../../lib/core/base/errors.ts'
 import { bundledMarker } from '../../lib/host/sandbox/jail/app-node.ts'
 import { neededLibraries, strip, type Architecture } from './elf.ts'
 import { copy, listFiles, write } from './files.ts'
-import { condaFlags, hasMicromamba, PackageError, run } from './tools.ts'
+import { condaFlags, hasMicromamba, PackageError, reportStep, run } from './tools.ts'
 
 export const nodeInTree = 'runtime/bin/node'
 /** The newest LTS line that the tests run on. */
@@ -16,6 +16,7 @@ export const ltsMajor = 26
 /** Puts the newest release of that line into `folder`. Falls back to the running Node. */
 export async function fetchNode(folder: string): Promise<string> {
   const mirror = process.env['NODEJS_ORG_MIRROR']
+  reportStep(`fetching Node ${ltsMajor}`)
   try {
     if (mirror !== undefined || !hasMicromamba()) {
       return await downloadNode(folder, mirror ?? 'https://nodejs.org/dist')

@@ -9,6 +9,13 @@ export function hasMicromamba(): boolean {
   return spawnSync('micromamba', ['--version']).status === 0
 }
 
+const startMs = performance.now()
+
+/** Says which step begins. Some take minutes. */
+export function reportStep(text: string): void {
+  process.stderr.write(`${Math.round((performance.now() - startMs) / 1_000)} s: ${text}\n`)
+}
+
 /** Runs a program and returns its output. */
 export function run(program: string, args: readonly string[], cwd?: string): string {
   const env = { ...process.env, LC_ALL: 'C' }

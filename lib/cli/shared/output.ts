@@ -53,6 +53,8 @@ export interface FinalResult {
 }
 
 const FRAME_MS = 250
+/** A log gets the progress of long work at this interval. Other phases appear in it once. */
+const LOG_MS = 10_000
 
 const colours = { good: 'green', busy: 'cyan', warn: 'yellow', bad: 'red', muted: 'dim' } as const
 
@@ -68,7 +70,8 @@ export class Output {
   readonly #err: OutputStream
   readonly options: OutputOptions
   #redraw: ReturnType<typeof createLogUpdate> | null = null
-  readonly #loggedPhases = new Set<string>()
+  /** When each phase was last written to a log. */
+  readonly #loggedMs = new Map<string, number>()
   #shownAtMs = 0
   #phase = ''
 
@@ -124,11 +127,14 @@ export class Output {
    * Shows progress. A terminal gets one line, redrawn at most four times a second; other streams
    * get each `phase` once.
    */
-  progress(phase: string, text: string): void {
+  progress(phase: string, text: string, isLong = false): void {
     if (!this.#showsProgress()) return
     if (this.#err.isTTY !== true) {
-      if (!this.#loggedPhases.has(phase)) this.#err.write(`${phase}\n`)
-      this.#loggedPhases.add(phase)
+      const loggedMs = this.#loggedMs.get(phase)
+      if (loggedMs === undefined) this.#err.write(`${phase}\n`)
+      else if (isLong && Date.now() >= loggedMs + LOG_MS) this.#err.write(`${phase} ${text}\n`)
+      else return
+      this.#loggedMs.set(phase, Date.now())
       return
     }
     const nowMs = Date.now()

@@ -1,4 +1,6 @@
 /** Builds, counts and prunes the hypercores that carry releases. */
+import { noop } from '../../core/base/noop.ts'
+import { counted, type ByteProgress } from '../pack/pack-work.ts'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, attempt } from '../../core/base/errors.ts'
 import type { PublisherContext } from '../context.ts'
@@ -28,13 +30,14 @@ const KEPT_RELEASES = 10
 export async function buildTree(
   publisher: PublisherContext,
   peer: PublisherPeer,
-  artifact: Artifact
+  artifact: Artifact,
+  onProgress: ByteProgress = noop
 ): Promise<void> {
   if (await peer.store.hasWhole(artifact.tree)) return
   const cipher = await cachedCipher(publisher, artifact.tree)
   const packed = { ...artifact, tree: cipher?.plain ?? artifact.tree }
   await withPackedBlocks(publisher, packed, (blocks) =>
-    peer.store.buildTreeCore({ core: artifact.tree, blocks: () => cryptBlocks(cipher, blocks()) })
+    peer.store.buildTreeCore({ core: artifact.tree, blocks: () => cryptBlocks(cipher, counted(blocks(), artifact.tree.bytes, onProgress)) })
   )
 }
 

@@ -3,6 +3,7 @@ import { toHex } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import type { PublisherContext, OperationOptions } from '../context.ts'
+import { byteProgress } from '../pack/pack-work.ts'
 import type { TrustCarryover } from '../drafts/orphaned-releases.ts'
 import { draftName, type Draft } from '../drafts/request.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -44,11 +45,12 @@ export async function buildCores(
   }
   for (const artifact of draft.body.release.artifacts) {
     const { platform } = artifact
-    context.out.progress('preparing the download', platform)
+    const phase = 'preparing the download'
+    context.out.progress(phase, platform)
     // Adding signatures to a published release does not need its folder to be unchanged.
     if (isSettled && (await isTreeAvailable(publisher, peer, artifact)))
       await tryBuildTree(publisher, peer, artifact)
-    else await buildTree(publisher, peer, artifact)
+    else await buildTree(publisher, peer, artifact, byteProgress(publisher, context, phase))
     if ((await buildPatches(publisher, peer, artifact)) || isPublished) continue
     throw new OtaError('INCOMPLETE', `the patches for ${platform} are not on this machine`, {
       hint: 'commit where it was packed, or pack and propose it again here: ota-publish pack DIR'

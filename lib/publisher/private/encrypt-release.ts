@@ -1,4 +1,5 @@
 /** Turns a drafted release into one whose cores are encrypted. */
+import { byteProgress, counted, type ByteProgress } from '../pack/pack-work.ts'
 import { CoreHasher } from '../../core/artifact/core-hasher.ts'
 import { alloc, equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
@@ -55,8 +56,9 @@ export async function encryptRelease(
     if (dryRun) return { ...plain, policy, ext }
     const artifacts: Artifact[] = []
     for (const artifact of plain.artifacts) {
-      out.progress('encrypting', artifact.platform)
-      artifacts.push(await encryptArtifact(publisher, releaseKey, artifact))
+      const show = byteProgress(publisher, { out }, 'encrypting')
+      show(0, artifact.tree.bytes)
+      artifacts.push(await encryptArtifact(publisher, releaseKey, artifact, show))
     }
     if (plain.source === null) return { ...plain, artifacts, policy, ext }
     const bundle = (await sourceCore(publisher, plain.source)) ?? missing('the source is')
@@ -70,10 +72,11 @@ export async function encryptRelease(
 async function encryptArtifact(
   publisher: PublisherContext,
   releaseKey: Bytes,
-  artifact: Artifact
+  artifact: Artifact,
+  onProgress: ByteProgress
 ): Promise<Artifact> {
   const tree = await withPackedBlocks(publisher, artifact, (blocks) =>
-    encryptCore(publisher, releaseKey, { core: artifact.tree, blocks })
+    encryptCore(publisher, releaseKey, { core: artifact.tree, blocks: () => counted(blocks(), artifact.tree.bytes, onProgress) })
   )
   if (artifact.patch === null) return { ...artifact, tree }
   const patches =

@@ -1,3 +1,4 @@
+import { byteProgress } from '../../../publisher/pack/pack-work.ts'
 import { resolve } from 'node:path'
 import { OtaError, isOtaError } from '../../../core/base/errors.ts'
 import { MINUTE, formatSize } from '../../../core/base/units.ts'
@@ -181,10 +182,11 @@ async function fetchBundle(
     context,
     await onlineUnlessAlone(context, { ...home, publisher }),
     async (peer) => {
-      context.out.progress('fetching the source', formatSize(source.core.bytes))
+      const show = byteProgress(publisher, context, 'fetching the source')
+      show(0, source.core.bytes)
       const timeout = AbortSignal.timeout(context.timeoutMs ?? 10 * MINUTE)
       const signal = AbortSignal.any([context.signal, timeout])
-      await peer.store.fetchCore(source.core, { signal })
+      await peer.store.fetchCore(source.core, { signal, onProgress: (now) => show(now.bytes, now.bytesNeeded) })
       const blocks = peer.store.plainBlocks(source.core)
       await writeSource(publisher.disk, bundle, { source, blocks })
     }
