@@ -37,7 +37,10 @@ export async function buildTree(
   const cipher = await cachedCipher(publisher, artifact.tree)
   const packed = { ...artifact, tree: cipher?.plain ?? artifact.tree }
   await withPackedBlocks(publisher, packed, (blocks) =>
-    peer.store.buildTreeCore({ core: artifact.tree, blocks: () => cryptBlocks(cipher, counted(blocks(), artifact.tree.bytes, onProgress)) })
+    peer.store.buildTreeCore({
+      core: artifact.tree,
+      blocks: () => cryptBlocks(cipher, counted(blocks(), artifact.tree.bytes, onProgress))
+    })
   )
 }
 

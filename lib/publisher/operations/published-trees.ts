@@ -100,8 +100,7 @@ export async function publishedContent(
         : source
     })
     const packs: ReleasePack[] = []
-    for (const tree of trees)
-      packs.push(await withPatches(operation, session, tree, isInstalled))
+    for (const tree of trees) packs.push(await withPatches(operation, session, tree, isInstalled))
     return { packs, source: plainSource }
   })
 }

@@ -49,8 +49,7 @@ export function mostUsedFirst(
   running: readonly (string | null)[]
 ): readonly PatchBase[] {
   const counts = Map.groupBy(running, (id) => id)
-  const users = ({ release }: PatchBase): number =>
-    counts.get(toZ32(release.id))?.length ?? 0
+  const users = ({ release }: PatchBase): number => counts.get(toZ32(release.id))?.length ?? 0
   const isOwn = ({ release }: PatchBase): number => Number(release.body.channel === channel)
   return bases.toSorted((a, b) => users(b) - users(a) || isOwn(b) - isOwn(a))
 }

@@ -76,7 +76,10 @@ async function encryptArtifact(
   onProgress: ByteProgress
 ): Promise<Artifact> {
   const tree = await withPackedBlocks(publisher, artifact, (blocks) =>
-    encryptCore(publisher, releaseKey, { core: artifact.tree, blocks: () => counted(blocks(), artifact.tree.bytes, onProgress) })
+    encryptCore(publisher, releaseKey, {
+      core: artifact.tree,
+      blocks: () => counted(blocks(), artifact.tree.bytes, onProgress)
+    })
   )
   if (artifact.patch === null) return { ...artifact, tree }
   const patches =

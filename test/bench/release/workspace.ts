@@ -1,7 +1,7 @@
 /** A publisher's home and build folder, driven through the real commands. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
+import { appendFileSync, mkdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
@@ -15,7 +15,7 @@ const signing = '--yes --passphrase-fd 3 3<passphrase'
 const server = `require('http').createServer((q, r) => {
   const { Worker } = require('worker_threads')
   if (q.url === '/spin') require('os').cpus().forEach(() => new Worker('for (;;);', { eval: true }))
-  r.end()
+  r.end(q.url === '/size' ? String(require('fs').statSync(__filename).size) : '')
 }).listen(process.env.PORT, '127.0.0.1')
 `
 const timeoutMs = 600_000
@@ -50,13 +50,13 @@ export class Workspace {
     return join(this.#folder, name)
   }
 
-  async init(flags = ''): Promise<void> {
+  async init(flags = '', proxy = 'bytes'): Promise<void> {
     this.#port = await reservePort()
     this.#appPort = await reservePort()
     const listen = [{ name: 'http', default: `127.0.0.1:${this.#appPort}` }]
     const app = { ota: 1, name: 'site', start: ['node', 'server.cjs'], state: { class: 'none' } }
     // The server reads PORT, which only an app behind a proxy has.
-    const handover = { proxy: 'bytes', warm: 2, observe: 2 }
+    const handover = { proxy, warm: 2, observe: 2 }
     const checks = { health: { probe: { http: 'http:/' } }, handover }
     mkdirSync(this.path('site'), { recursive: true })
     writeFileSync(this.path('site/ota.json'), JSON.stringify({ ...app, ...checks, listen }))
@@ -86,6 +86,35 @@ export class Workspace {
     return await this.cpuOf(
       this.#publish(`release ${input} --plan fast --nodes 1 --alone ${signing}`)
     )
+  }
+
+  /** Releases the folder with these flags, and returns the CPU seconds and the review's downloads. */
+  async releaseWith(flags: string): Promise<{ cpuS: number; download: string }> {
+    const cpuS = await this.cpuOf(`${this.#publish(`release site ${flags} ${signing}`)} >review`)
+    return {
+      cpuS,
+      download: /^download +(.*)/m.exec(readIfPresent(this.path('review')))?.[1] ?? ''
+    }
+  }
+
+  /** Changes a line, runs `release --now`, and returns the seconds until the new version answers. */
+  async timeHotfix(): Promise<number> {
+    this.changeLine()
+    const size = String(statSync(this.path('site/server.cjs')).size)
+    const isNew = async (): Promise<boolean> =>
+      (await (await fetch(`http://127.0.0.1:${this.#appPort}/size`)).text()) === size
+    const startMs = performance.now()
+    const [endMs] = await Promise.all([
+      waitFor('the hotfix', isNew, { timeoutMs, everyMs: 20 }).then(() => performance.now()),
+      this.releaseWith('--now --seeds 1')
+    ])
+    return (endMs - startMs) / 1_000
+  }
+
+  /** Stops the seeder of `startNode`. */
+  async stopSeeder(): Promise<void> {
+    const [seeder] = this.#running.splice(0, 1)
+    if (seeder?.kill() === true) await once(seeder, 'exit')
   }
 
   /** Packs the released folder again, which reports its download sizes. */

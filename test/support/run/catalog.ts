@@ -81,6 +81,7 @@ export const benchmarkCatalog = entriesOf({
   private: [program('bench/private'), 'private releases beside public ones', '', 'minutes'],
   proxy: [program('bench/proxy'), 'both proxies beside nginx', 'nginx, wrk', 'minutes'],
   release: [program('bench/release'), 'the time to publish and to install', 'zstd, umoci', 'minutes'],
+  hotfix: [program('bench/hotfix'), 'the time and memory that urgent releases take', 'zstd, micromamba', 'minutes'],
   rest: [program('bench/rest'), 'the wake-ups and CPU time of an idle daemon and dashboard', '', '4 minutes'],
   scale: [program('bench/scale', '--max-old-space-size=6000 '), 'gossip in large simulated networks', '6 GB of memory', 'minutes'],
   spread: [program('bench/spread'), 'the distribution of a release to many nodes', 'root', 'minutes'],

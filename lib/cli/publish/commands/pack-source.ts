@@ -186,7 +186,10 @@ async function fetchBundle(
       show(0, source.core.bytes)
       const timeout = AbortSignal.timeout(context.timeoutMs ?? 10 * MINUTE)
       const signal = AbortSignal.any([context.signal, timeout])
-      await peer.store.fetchCore(source.core, { signal, onProgress: (now) => show(now.bytes, now.bytesNeeded) })
+      await peer.store.fetchCore(source.core, {
+        signal,
+        onProgress: (now) => show(now.bytes, now.bytesNeeded)
+      })
       const blocks = peer.store.plainBlocks(source.core)
       await writeSource(publisher.disk, bundle, { source, blocks })
     }

@@ -45,7 +45,10 @@ import {
   type ReleaseSettings
 } from '../../../publisher/operations/propose.ts'
 import { findPending, type PendingRelease } from '../../../publisher/operations/pending.ts'
-import { sameAppFilter, type ChannelSettings } from '../../../publisher/operations/channel-defaults.ts'
+import {
+  sameAppFilter,
+  type ChannelSettings
+} from '../../../publisher/operations/channel-defaults.ts'
 import { baseTreeFinder } from '../../../publisher/operations/published-trees.ts'
 import { mostUsedFirst } from '../../../publisher/patches/bases.ts'
 import { onlineNodes } from '../../../publisher/release/sync-fleet.ts'
@@ -129,7 +132,8 @@ async function finishPacks(
   { publisher, settings: { channel, isHotfix }, patches }: Packing
 ): Promise<ReleaseContent['packs']> {
   const findTrees = baseTreeFinder(context, session)
-  const running = isHotfix === true ? onlineNodes(session, channel).map((node) => node.release) : null
+  const running =
+    isHotfix === true ? onlineNodes(session, channel).map((node) => node.release) : null
   const urgentBases: PatchSettings['urgentBases'] =
     running === null ? undefined : (bases) => mostUsedFirst(bases, channel, running).slice(0, 1)
   const packs = []

@@ -38,7 +38,11 @@ const findStreamsSparsely: typeof findStreamsQuickly = (source, target, onProgre
 
 test('the sparse search follows moved and relinked code past new data', async (t) => {
   const source = noise(400 * KIB)
-  for (const [every, cut] of [[61, 150_001], [23, 7], [200, 399_000]] as const) {
+  for (const [every, cut] of [
+    [61, 150_001],
+    [23, 7],
+    [200, 399_000]
+  ] as const) {
     const relinked = source.map((byte, at) => (at % every === 0 ? byte + 1 : byte))
     const target = concat([relinked.subarray(cut), noise(50_000, 2), relinked.subarray(0, cut)])
     const streams = findStreamsSparsely(source, target, noop)
