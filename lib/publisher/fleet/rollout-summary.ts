@@ -55,6 +55,7 @@ function shownState(rollout: ObservedRollout, state: RolloutState, outlook: Outl
     (one) => one.severity === 'critical' && one.explainedBy !== 'outage'
   )
   if (doesHarm) return { name: state === 'hold' ? state : 'failing', isDelay: false } as const
+  if (outlook?.needsPerson && state !== 'failing') return { name: 'hold', isDelay: false } as const
   const isUndecided = cause === 'verdict' || (state === 'failing' && trouble.length > 0)
   return isUndecided && !failedNodes(rollout).some(blamesTarget)
     ? ({ name: 'retrying', isDelay: true } as const)
