@@ -18,7 +18,7 @@ export interface BadReleaseResult {
   readonly halted: boolean
   /** Starts after the halt; expected to be 0. */
   readonly triedAgain: number
-  /** The dashboard's summary. */
+  /** The dashboard's headline. */
   readonly verdict: string
   readonly seconds: number
 }

@@ -90,13 +90,15 @@ export class DemoRollout {
     )
     const before = attempts(fleet, release)
     const endMs = performance.now() + quietMs
-    let verdict = ''
+    let [verdict, impact] = ['', '']
     await this.#until('a quiet fleet', async () => {
       const rollout = await readRollout(dashboard)
-      verdict = rollout?.summary ?? ''
+      verdict = rollout?.headline.text ?? ''
+      impact = rollout?.impact?.text ?? ''
       return rollout?.state === 'halted' && performance.now() > endMs
     })
     reporter.step(verdict, { phase: 'halted', label: bad.label })
+    reporter.event(impact)
     return {
       exposed: started(fleet, release),
       restored: fleet.countRunning(good.label),
