@@ -56,7 +56,7 @@ import {
   type ObservedRollout,
   type RolloutState
 } from './rollout-state.ts'
-import { observedOutlook } from './rollout-outlook.ts'
+import { observedOutlook, summarizeRollout } from './rollout-summary.ts'
 import { StepTimes } from './step-times.ts'
 import { stageProgress } from './stage-progress.ts'
 import type { Comparison, NodeList, NodeRow, RolloutSummary } from './types.ts'
@@ -69,7 +69,6 @@ import { networkRules, type NetworkRules } from '../../core/evidence/modes.ts'
 import { summarizeFollowers } from './followers.ts'
 import { followFleet, isAheadOfFleet, isFirstInstall } from './follow-fleet.ts'
 import { impactOf, rolloutRows } from './rollout-rows.ts'
-import { summarizeRollout } from './rollout-summary.ts'
 import type { Outlook } from '../../core/problems/problem.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */

@@ -1,16 +1,37 @@
 /** Decides what an observer can truthfully say about a rollout. */
 import { pluralize } from '../../core/base/format-text.ts'
+import { MINUTE } from '../../core/base/units.ts'
 import { blamesTarget, graceMs } from '../../core/problems/facts.ts'
 import { lacksCondition, presentOutage } from '../../core/problems/outlook-waits.ts'
 import type { Problem } from '../../core/problems/problem.ts'
+import { suspendsPass } from '../../core/records/node-faults.ts'
 import { isFailedTest } from '../../core/records/status-reason.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import type { Phase } from '../../core/rollout/state/memory.ts'
-import { awaitsPlannedSwitch } from './planned-switch.ts'
+import { waitOfKind } from '../../core/rollout/state/wait.ts'
 import { countGroups } from '../members/count-groups.ts'
 import type { NodeList, NodeRow, RolloutSummary } from './types.ts'
-import { waitOfKind } from '../../core/rollout/state/wait.ts'
+
+/** Whether only the nodes' hooks hold the rollout, on purpose, as for a switch at a block height. */
+function awaitsPlannedSwitch(rollout: ObservedRollout): boolean {
+  const { release, outcome, view, rivals = [], isSuspended = false } = rollout
+  const hasFailed = view.failures > 0 || view.phase === 'hold' || view.phase === 'pending-halt'
+  if (outcome !== null || isSuspended || hasFailed || rivals.length > 0) return false
+  const online = rollout.nodes.filter(({ state }) => state !== 'offline')
+  const others = online.filter((node) => node.release !== release)
+  const all = plannedNodes(rollout)
+  const planned = all.filter(({ faults }) => faults?.plannedSwitch?.state !== 'started').length
+  const seemsStalled =
+    view.phase === 'stalled' || all.some((node) => node.rollout?.phase === 'stalled')
+  if (planned < all.length && seemsStalled) return true
+  if (others.length === online.length) return planned > 0
+  return planned > 0 && planned === others.length && view.canaries <= view.good
+}
+
+function plannedNodes({ nodes, release }: ObservedRollout): readonly NodeRow[] {
+  return nodes.filter(({ faults }) => faults?.plannedSwitch?.release === release)
+}
 
 /**
  * `installing` and `failed` apply to first installs, which have no stages. A `failing`
@@ -318,4 +339,33 @@ export function haltEvidence(view: RolloutView, shadows: ApprovalsView['shadows'
   if (view.canaries > 0 && !view.small) return `worse metrics in ${nodes}`
   if (view.canaries > 1 && view.good === 0) return `no result from ${nodes}`
   return 'its reports have not been received'
+}
+
+/** A node begins to test the old version within this time, if it suspects the release at all. */
+const recentFailureMs = 3 * MINUTE
+
+/** The members that have yet to decide whose fault a failure is. Any of them can still halt the rollout, even if it has completed without them. */
+export function undecidedMembers(
+  nodes: readonly NodeRow[],
+  release: string,
+  isRollback = false
+): readonly NodeRow[] {
+  return nodes.filter((node) => node.member && isDeciding(node, release, isRollback))
+}
+
+function isDeciding(node: NodeRow, release: string, isRollback: boolean): boolean {
+  const { state, target, reason, rollout, faults = {} } = node
+  if (state === 'offline' || state === 'unknown') return false
+  const isTarget = target === release
+  // After a failed rollback, the node has yet to learn whether any version works.
+  if (state === 'failed' && isTarget && reason?.code !== 'TAKE_BACK_FAILED') return false
+  // Its operator has ruled out a further attempt, so it would never decide.
+  if (state === 'held' && node.release !== release) return false
+  if (faults.unexplained?.release === release) return true
+  const hasRegression = faults.regression !== undefined && (rollout?.release ?? target) === release
+  // A node keeps a rollback whatever it measures, so it has nothing to decide about that.
+  if (!isRollback && (hasRegression || suspendsPass(faults, release))) return true
+  if (state === 'rolling-back' && node.release === release) return true
+  const { app } = faults
+  return node.release === release && app !== undefined && app.forMs + node.ageMs < recentFailureMs
 }

@@ -1,7 +1,8 @@
 /** Puts a rollout into words: its headline, and what has not been checked. Its outlook says what it waits for. */
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
+import { blamesTarget, type ChannelFacts } from '../../core/problems/facts.ts'
 import { isTestedByPeers } from '../../core/problems/node.ts'
-import { blamesTarget } from '../../core/problems/facts.ts'
+import { outlookOf, planFacts } from '../../core/problems/outlook.ts'
 import type { Outlook, Problem } from '../../core/problems/problem.ts'
 import { isFailedTest } from '../../core/records/status-reason.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
@@ -10,16 +11,20 @@ import { headlineOf } from './headline.ts'
 import { isServing } from './node-rows.ts'
 import {
   adoption,
+  awaitedMembers,
   countNotServing,
   describeShare,
   failedNodes,
+  haltEvidence,
   isAdvancing,
+  isPlanned,
+  lacksMembers,
   troubleWith,
+  undecidedMembers,
   type ObservedRollout,
   type RolloutState
 } from './rollout-state.ts'
 import type { Clause, Headline, NodeRow, RolloutSummary } from './types.ts'
-import { undecidedMembers } from './undecided-members.ts'
 
 /** The texts quote nodes, so escape them for a terminal. */
 export function summarizeRollout(
@@ -144,4 +149,27 @@ function describeCaveats(rollout: ObservedRollout, state: RolloutState): readonl
       ? [`whether it has failed on ${listFirst(undecided, 3)} is not decided yet`]
       : [])
   ]
+}
+
+export function observedOutlook(
+  rollout: ObservedRollout,
+  state: RolloutState,
+  channel: ChannelFacts
+): Outlook | null {
+  const { release, label, view, nodes, problems = [], rivals = [], outcome, peers } = rollout
+  // The observer itself may be cut off, so it cannot tell.
+  if (peers === 0) return null
+  return outlookOf({
+    ...planFacts(channel, release),
+    label,
+    state,
+    view,
+    nodes: nodes.filter((node) => node.state !== 'offline' && node.state !== 'unknown'),
+    problems,
+    isPlanned: isPlanned(rollout, state),
+    lacksMembers: lacksMembers(rollout),
+    ...(state === 'halted' && { haltEvidence: haltEvidence(view, rollout.shadows) }),
+    hasRival: rivals.length > 0 && outcome === null && state === 'stalled',
+    awaitedMembers: awaitedMembers(rollout)
+  })
 }

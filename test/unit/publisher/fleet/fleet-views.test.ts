@@ -18,8 +18,10 @@ import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { makeFleet, makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { statusReason } from '../../../../lib/core/records/status-reason.ts'
-import { summarizeRollout } from '../../../../lib/publisher/fleet/rollout-summary.ts'
-import { observedOutlook } from '../../../../lib/publisher/fleet/rollout-outlook.ts'
+import {
+  observedOutlook,
+  summarizeRollout
+} from '../../../../lib/publisher/fleet/rollout-summary.ts'
 
 useFastKeyDerivation()
 
