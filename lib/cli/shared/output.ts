@@ -256,6 +256,8 @@ export function wrapText(line: string, columns: number): readonly string[] {
   // No character takes more than two columns.
   if (2 * line.length <= columns) return [line]
   const { default: wrap } = require('wrap-ansi') as { readonly default: typeof wrapAnsi }
+  // A line that fits stays as it is, also with colour codes before its indentation.
+  if (!wrap(line, Math.max(1, columns), { hard: true, trim: false }).includes('\n')) return [line]
   const indent = ' '.repeat(line.length - line.trimStart().length)
   return (indent + wrap(line, Math.max(1, columns - indent.length), { hard: true })).split('\n')
 }

@@ -114,6 +114,10 @@ test('at any size, redraws keep what was above, and leave only the summary', asy
         const problems = canaries === 1 ? [makeProblem('宽\u001b[2J')] : []
         printer.show({ ...viewOf(size, canaries), problems }, () => [])
         const screen = await read()
+        t.absent(
+          screen.some((line) => line.startsWith('as of')),
+          'colours keep the indentation'
+        )
         const isWhole = screen[0] === 'publish? [y/N] y' && screen.length <= 24
         t.ok(
           isWhole && screen[1]!.startsWith(`nodes    ${size} of ${size} serving`),
