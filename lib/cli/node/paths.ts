@@ -50,7 +50,7 @@ export async function askDaemon<T = OutputValue>(
 ): Promise<T> {
   const folder = join(resolveHome(context), 'run')
   // Imported on demand: the launcher loads this file and must use little memory.
-  const { socketPath } = await import('../../host/launcher/socket-path.ts')
+  const { socketPath } = await import('../../host/launcher/unix-socket.ts')
   const { callDaemon } = await import('../../net/control/client.ts')
   const call = typeof request === 'string' ? { method: 'GET' as const, path: request } : request
   try {
@@ -64,7 +64,7 @@ export async function askDaemon<T = OutputValue>(
 /** A daemon has no settings to fall back to if its predecessor was older than 0.31.0. */
 async function blockedDaemonError(context: CommandContext, run: string): Promise<OtaError | null> {
   if (!existsSync(join(run, 'launcher.pid'))) return null
-  const { runningPid } = await import('../../host/launcher/pid-files.ts')
+  const { runningPid } = await import('../../host/launcher/process/pid-files.ts')
   if (runningPid(run, 'launcher.pid') === null) return null
   const { readConfig } = await import('../../host/config/read-config.ts')
   const found = await attempt(() =>

@@ -6,7 +6,7 @@ import { ControlServer } from '../../net/control/server.ts'
 import { readOtaJson, type LocalApp } from '../../host/deploy/spec/runspec.ts'
 import { blockingDisk } from '../../host/system/blocking-disk.ts'
 import { appNodeVersion } from '../../host/sandbox/jail/app-node.ts'
-import { socketPath } from '../../host/launcher/socket-path.ts'
+import { socketPath } from '../../host/launcher/unix-socket.ts'
 import { Deployer } from '../../host/deploy/deployer.ts'
 import { dataFormatOfRules } from '../../core/records/authority/data-format.ts'
 import { canMigrateDown } from '../../host/deploy/state/migrator.ts'
@@ -48,7 +48,7 @@ import { createMirrorReceiver } from './mirror-receiver.ts'
 import { readDeploymentView } from '../status/deployment.ts'
 import { readReleaseDetails } from '../status/release-details.ts'
 import { isHookRunning } from '../../host/deploy/state/local-hook.ts'
-import { readKills } from '../../host/launcher/kill-log.ts'
+import { readKills } from '../../host/launcher/logs.ts'
 import {
   createNodeNetwork,
   createNodeStore,

@@ -10,7 +10,7 @@ import type { DeploymentReleases, DeploymentView } from '../status/deployment.ts
 import type { ParamsChange } from '../status/app-params.ts'
 import type { ConfigMistake } from '../status/local-notices.ts'
 import type { ReleaseDetails } from '../status/release-details.ts'
-import type { Kill } from '../../host/launcher/kill-log.ts'
+import type { Kill } from '../../host/launcher/logs.ts'
 import type { SelfUpdateView } from '../status/self-update-view.ts'
 
 /** The dependencies of the control socket handlers, apart from the `Node`. */

@@ -5,7 +5,7 @@ import { orNull } from '../../core/base/errors.ts'
 import { shellQuote } from '../../core/base/format-text.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
-import { replacedNodeText } from '../../host/launcher/running-node.ts'
+import { replacedNodeText } from '../../host/system/proc.ts'
 import type { MachineFacts, PathPermissions } from './inspect-machine.ts'
 
 /** The operator's policy. A missing capability fails the check if it is set to `require`. */

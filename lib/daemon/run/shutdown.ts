@@ -8,7 +8,7 @@ import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
 import { hasSelfUpdate } from '../../host/config/app-settings.ts'
-import { isLauncherListening } from '../../host/launcher/launcher-client.ts'
+import { isLauncherListening } from '../../host/launcher/client.ts'
 import { trackAuthority } from '../../net/replica/replication.ts'
 import {
   createNodeNetwork,

@@ -15,7 +15,7 @@ import {
   type ConfigInputs,
   type LoadedConfig
 } from '../../host/config/read-config.ts'
-import { startTime } from '../../host/launcher/pid-files.ts'
+import { startTime } from '../../host/launcher/process/pid-files.ts'
 import type { ConfigMistake } from '../status/local-notices.ts'
 
 const fileFormat = json.struct(

@@ -2,7 +2,7 @@
 import { DAY } from '../../core/base/units.ts'
 import { remedy, type Problem } from '../../core/problems/problem.ts'
 import { formatTime } from '../../host/system/date-time.ts'
-import { describeKill, type Kill } from '../../host/launcher/kill-log.ts'
+import { describeKill, type Kill } from '../../host/launcher/logs.ts'
 
 /** Long enough for an operator who looks once a week. */
 const killShownMs = 7 * DAY

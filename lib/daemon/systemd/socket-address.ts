@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises'
 import { OtaError } from '../../core/base/errors.ts'
-import { splitAddress } from '../../host/launcher/listening-sockets.ts'
+import { splitAddress } from '../../host/launcher/sockets/listening.ts'
 
 type Resolver = (host: string) => Promise<{ readonly address: string }>
 

@@ -20,12 +20,16 @@ import type { CutoverState } from '../../core/cutover/state.ts'
 import type { JournalDraft } from '../../core/records/journal-line.ts'
 import type { NodePause } from '../../core/records/node-pace.ts'
 import type { PartFault } from '../../core/records/node-faults.ts'
-import { launcherAge, oldLauncherWarning, type LauncherAge } from '../launcher/launcher-age.ts'
-import { LauncherClient } from '../launcher/launcher-client.ts'
+import {
+  launcherAge,
+  LauncherClient,
+  oldLauncherWarning,
+  type LauncherAge
+} from '../launcher/client.ts'
 import type { LauncherEvent, LauncherView } from '../launcher/types.ts'
 import type { VerifiedTree } from '../workers/tree-messages.ts'
-import { replacedNodeText, runsReplacedNode } from '../launcher/running-node.ts'
-import { runningPid, startedAt } from '../launcher/pid-files.ts'
+import { replacedNodeText, runsReplacedNode } from '../system/proc.ts'
+import { runningPid, startedAt } from '../launcher/process/pid-files.ts'
 import { FailureStore } from './diagnostics/failure-store.ts'
 import { OutputMask } from './diagnostics/output-mask.ts'
 import { hasHadVariables, valuesInUse } from './diagnostics/values-in-use.ts'

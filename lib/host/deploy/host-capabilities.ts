@@ -1,6 +1,6 @@
 /** Detects the isolation and copy features that this host supports. */
 import * as fs from 'node:fs/promises'
-import { canBind } from '../launcher/raw-socket.ts'
+import { canBind } from '../launcher/sockets/listening.ts'
 import { canMonitorEgress } from '../sandbox/egress/probe.ts'
 import { canOverlay, canReflink } from './snapshot/filesystem-support.ts'
 import { findJail, type Jail } from '../sandbox/jail/jail.ts'

@@ -4,7 +4,7 @@ import { createServer, type Server, type Socket } from 'node:net'
 import { errorCode } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import type { LauncherEvent, LauncherEventDraft } from './types.ts'
-import { onLines, sendLine } from './json-lines.ts'
+import { onLines, sendLine } from './unix-socket.ts'
 
 /** Events retained for replay to a reconnecting daemon. */
 const eventsMax = 1_000
@@ -25,7 +25,7 @@ export type LauncherRequestHandler = (
  * Serves `run/launcher.sock` to one daemon at a time. `hello` takes control, closes the previous
  * connection and replays the events after its `from`.
  */
-export class ControlServer {
+export class LauncherServer {
   readonly #handler: LauncherRequestHandler
   readonly #server: Server
   #events: LauncherEvent[] = []

@@ -3,16 +3,17 @@ import { once } from 'node:events'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { recordExit, defaultBackoff } from '../../core/cutover/restart-backoff.ts'
 import type { LaunchConfig } from './types.ts'
-import { runningNode } from './running-node.ts'
+import { runningNode } from '../system/proc.ts'
 import type { DaemonSelector } from './self-update/daemon-selector.ts'
-import { removePidFile, writePidFile } from './pid-files.ts'
+import { removePidFile, writePidFile } from './process/pid-files.ts'
 import { isSystemError } from '../system/system-errors.ts'
 import { signalGroup } from '../system/deliver-signal.ts'
 
 /** Exit codes that a restart cannot fix: invalid config, unsupported era. */
 const finalCodes: readonly number[] = [2, 40]
+/** The daemon is killed this long after SIGTERM. */
 const stopGraceMs = 10_000
-/** A daemon that has just been restarted may not have found its peers again. */
+/** A daemon younger than this may have no peers yet, so another process announces a shutdown. */
 const reconnectMs = 20_000
 /** With this variable, `ota-node daemon` only tells its peers that the node was shut down. */
 export const noticeVariable = 'OTA_SHUTDOWN_NOTICE'

@@ -21,16 +21,15 @@ import {
   spawnViolation,
   type LauncherPolicy
 } from '../sandbox/privileges/launcher-policy.ts'
-import { isSendable } from './app-channel.ts'
-import type { SavedApp } from './app-file.ts'
+import { isSendable } from './process/control-stream.ts'
+import { FallbackStarter, SavedApps, type SavedApp } from './fallback-start.ts'
 import type { LaunchConfig, LauncherView, OutputListener, SpawnOrder } from './types.ts'
 import { DaemonSupervisor } from './daemon-supervisor.ts'
-import type { RequestWait } from './drain-timeouts.ts'
-import { Frontend } from './frontend.ts'
-import { describeKill, recordKill, type KillListener } from './kill-log.ts'
-import { LingeringPorts } from './lingering-ports.ts'
-import { Incarnation } from './incarnation.ts'
-import type { Listen } from './public-addresses.ts'
+import type { RequestWait } from './sockets/routing.ts'
+import { Frontend, type PublicAddress } from './frontend.ts'
+import { describeKill, recordKill, TimedOutputLog, type KillListener } from './logs.ts'
+import { LingeringPorts } from './sockets/port-owner.ts'
+import { Incarnation, RunFolder } from './home-lock.ts'
 import {
   handleCommand,
   launcherCommands,
@@ -38,17 +37,13 @@ import {
   type CommandReply
 } from './requests.ts'
 import { RouteMemory } from './measure/route-memory.ts'
-import { TimedOutputLog } from './output-times.ts'
-import { endStrays } from './process-group.ts'
-import { ProcessSet } from './processes/process-set.ts'
-import { Confinement } from './confinement.ts'
-import { ControlServer } from './control-server.ts'
+import { endStrays } from './process/stop.ts'
+import { ProcessSet } from './workers/process-set.ts'
+import { Confinement } from './process/confinement.ts'
+import { LauncherServer } from './control-server.ts'
 import { AppSlot, type ShutdownOptions } from './slot.ts'
-import { socketPath } from './socket-path.ts'
+import { socketPath } from './unix-socket.ts'
 import { DaemonSelector } from './self-update/daemon-selector.ts'
-import { FallbackStarter } from './fallback-starter.ts'
-import { RunFolder } from './run-folder.ts'
-import { SavedApps } from './saved-apps.ts'
 
 const strayGraceMs = 1_000
 const socketRetryMs = 2_000
@@ -74,7 +69,7 @@ export class Launcher {
   readonly #routes = new RouteMemory()
   #inc: Incarnation | null = null
   #output: TimedOutputLog | null = null
-  readonly #server: ControlServer
+  readonly #server: LauncherServer
   readonly #daemon: DaemonSupervisor
   readonly #selector: DaemonSelector | null
   readonly #fallback: FallbackStarter
@@ -119,7 +114,7 @@ export class Launcher {
         this.#slots[slot].failListening()
       }
     })
-    this.#server = new ControlServer((command, request) =>
+    this.#server = new LauncherServer((command, request) =>
       handleCommand(this.#handlers, command, request)
     )
     this.#selector = config.own
@@ -367,7 +362,7 @@ export class Launcher {
     return { pid }
   }
 
-  async #listen(listen: Listen): Promise<string> {
+  async #listen(listen: PublicAddress): Promise<string> {
     refuse(listenViolation(policyOf(this.#config), listen.addr))
     return await this.#front.addresses.request(listen)
   }

@@ -1,4 +1,4 @@
-import { isRaw, rawOf, type RawSocket } from './raw-socket.ts'
+import { isRaw, rawOf, type RawSocket } from './sockets/listening.ts'
 
 /**
  * Helper process for two socket operations that the launcher cannot do itself.

@@ -4,20 +4,20 @@
  */
 import type { TrafficSplit } from '../../core/records/measurement.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
-import type { RequestWait } from './drain-timeouts.ts'
+import type { RequestWait } from './sockets/routing.ts'
 import type { RoutePage } from './measure/route-counters.ts'
-import type { Listen } from './public-addresses.ts'
-import { stopSignals } from './types.ts'
-import type {
-  ContainerOrder,
-  LauncherView,
-  PassOptions,
-  ProbedPorts,
-  ProcessesView,
-  ProcessOrder,
-  SpawnOrder
+import type { PublicAddress } from './frontend.ts'
+import {
+  stopSignals,
+  type ContainerOrder,
+  type LauncherView,
+  type PassOptions,
+  type ProbedPorts,
+  type ProcessesView,
+  type ProcessOrder,
+  type SpawnOrder
 } from './types.ts'
-import { defaultPassOptions } from './start-process.ts'
+import { defaultPassOptions } from './process/start.ts'
 import type { ShutdownOptions } from './slot.ts'
 import type { Isolation } from '../../core/records/image/isolation.ts'
 import { processNamePattern } from '../../core/records/ota-json/process-names.ts'
@@ -157,7 +157,7 @@ function parseProcessAction(request: Request): ProcessAction {
   throw new Error(`unknown action ${action}`)
 }
 
-function parseListen(request: Request): Listen {
+function parseListen(request: Request): PublicAddress {
   const { how, backlog, waitMs } = request
   return {
     name: requireString(request, 'name'),

@@ -11,8 +11,8 @@ import {
 } from '../../core/cutover/restart-backoff.ts'
 import { openOutputPipes } from '../system/output-pipes.ts'
 import { signalGroup } from '../system/deliver-signal.ts'
-import { AppChannel } from './app-channel.ts'
-import { openAppNetwork } from './app-network.ts'
+import { AppChannel } from './process/control-stream.ts'
+import { openAppNetwork } from './process/network.ts'
 import type {
   ServingMode,
   SlotRequests,
@@ -21,14 +21,13 @@ import type {
   Traffic,
   LauncherEventDraft
 } from './types.ts'
-import type { RelayTarget } from './relay-connection.ts'
+import type { RelayTarget } from './tcp-proxy/connection.ts'
 import { SlotMeter } from './measure/slot-meter.ts'
-import { OutputTail } from './output-log.ts'
-import { capTimeouts, type DrainTimeouts, type EarlyStop } from './drain-timeouts.ts'
-import { removePidFile, writePidFile } from './pid-files.ts'
-import type { KillListener } from './kill-log.ts'
-import { PortGuard } from './port-guard.ts'
-import { stopCommand, stopDescendants, stopGroup } from './process-group.ts'
+import { OutputTail, type KillListener } from './logs.ts'
+import { capTimeouts, type DrainTimeouts, type EarlyStop } from './sockets/routing.ts'
+import { removePidFile, writePidFile } from './process/pid-files.ts'
+import { PortGuard } from './sockets/ports.ts'
+import { stopCommand, stopDescendants, stopGroup } from './process/stop.ts'
 import {
   detachProcess,
   closeOutput,
@@ -36,7 +35,7 @@ import {
   startProcess,
   type Started,
   type Confine
-} from './start-process.ts'
+} from './process/start.ts'
 import type { RouteMemory } from './measure/route-memory.ts'
 
 export interface ShutdownOptions {

@@ -11,8 +11,8 @@ import type {
 import type { ImageOptions } from '../container/job.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import type { AppUser } from '../sandbox/privileges/app-user.ts'
-import type { HoldCounts } from './hold/proxy.ts'
-import type { AppMessage, AppReport } from './app-messages.ts'
+import type { HoldCounts } from './http-proxy/proxy.ts'
+import type { AppMessage, AppReport } from './process/control-stream.ts'
 import type { ProxyProtocol } from '../../core/records/ota-json/probes.ts'
 import type { StopTarget } from '../../core/records/ota-json/stop-target.ts'
 

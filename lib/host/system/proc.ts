@@ -2,11 +2,11 @@
  * Reads `/proc`. A process can exit at any moment and other systems have no `/proc`, so what cannot
  * be read is empty or null. Sizes come from fields in kB, because the page size varies.
  */
-import { readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs'
 import { endianness } from 'node:os'
 import { KIB, SECOND } from '../../core/base/units.ts'
+import { unlessUnreadable, withFileSync } from './files.ts'
 import { errnoOf } from './system-errors.ts'
-import { withFileSync, unlessUnreadable } from './files.ts'
 
 export type Pid = number | 'self'
 
@@ -279,4 +279,21 @@ function sizeField(text: string, name: string): number | null {
 
 function listNumbers(folder: string): readonly number[] {
   return (unlessUnreadable(() => readdirSync(folder)) ?? []).map(Number).filter(Number.isInteger)
+}
+
+/** The kernel appends this to the path of a removed executable. */
+const gone = / \(deleted\)$/
+
+/** The path for spawning this Node. On Linux it works even after the binary was removed. */
+export function runningNode(): string {
+  const path = process.execPath.replace(gone, '')
+  return process.platform !== 'linux' || existsSync(path) ? path : '/proc/self/exe'
+}
+
+export const replacedNodeText =
+  'the launcher still runs a Node that has been replaced, and lacks the fixes of the new one'
+
+/** Whether a process outlives its executable, as the launcher does after a package upgrade. */
+export function runsReplacedNode(pid: number | null): boolean {
+  return pid !== null && gone.test(unlessUnreadable(() => readlinkSync(`/proc/${pid}/exe`)) ?? '')
 }

@@ -1,7 +1,7 @@
 /** Each accident, followed by the remedy that the manual gives for it, if any. */
 import { lstatSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/process/pid-files.ts'
 import { FuzzRandom } from '../../security/fuzz/random.ts'
 import { damage } from '../../support/daemon/damage/each-file.ts'
 import type { ChaosNode } from './chaos-node.ts'

@@ -1,7 +1,7 @@
 import { cpSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/process/pid-files.ts'
 import { addressesInInvite } from '../../../lib/net/replica/invite-addresses.ts'
 import {
   current,

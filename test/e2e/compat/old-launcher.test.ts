@@ -2,7 +2,7 @@ import { cpSync, renameSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { VERSION } from '../../../lib/core/base/package-version.ts'
-import { oldLauncherWarning } from '../../../lib/host/launcher/launcher-age.ts'
+import { oldLauncherWarning } from '../../../lib/host/launcher/client.ts'
 import { current, release710d1f8, released } from './builds.ts'
 import { at, Workspace } from './workspace.ts'
 

@@ -1,7 +1,7 @@
 // A server that is stopped in order is shown as shut down, whatever its daemon was doing.
 import { join } from 'node:path'
 import test from 'brittle'
-import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/process/pid-files.ts'
 import type { NodeRow } from '../../../lib/publisher/fleet/types.ts'
 import type { Member } from '../../demo/fleet.ts'
 import { publish } from '../../demo/processes.ts'

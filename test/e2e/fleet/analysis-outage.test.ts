@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { startMeasuredNode } from '../../support/fleet/measured-node.ts'
 import { assert } from '../../../lib/core/base/assert.ts'
-import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/process/pid-files.ts'
 import { phaseOf } from '../../support/fleet/test-fleet.ts'
 import { reservePort } from '../../support/ports.ts'
 

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { EXIT } from '../../../lib/core/base/error-codes.ts'
-import { startTime, writePidFile } from '../../../lib/host/launcher/pid-files.ts'
+import { startTime, writePidFile } from '../../../lib/host/launcher/process/pid-files.ts'
 import { runNodeCli } from '../../support/cli/node-cli.ts'
 import { serveNode } from '../../support/cli/served-node.ts'
 

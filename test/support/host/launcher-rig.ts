@@ -18,7 +18,7 @@ import {
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import type { LauncherView } from '../../../lib/host/launcher/types.ts'
-import { LauncherClient } from '../../../lib/host/launcher/launcher-client.ts'
+import { LauncherClient } from '../../../lib/host/launcher/client.ts'
 import {
   ProcessExecutor,
   type MetricListener,

@@ -1,12 +1,12 @@
 /** Starts proxies and raw TCP clients on loopback. */
 import { connect, type Server, type Socket } from 'node:net'
 import type { TestContext } from 'brittle'
-import { HoldProxy, type HoldBounds } from '../../../lib/host/launcher/hold/proxy.ts'
+import { HoldProxy, type HoldBounds } from '../../../lib/host/launcher/http-proxy/proxy.ts'
 import { RouteMemory } from '../../../lib/host/launcher/measure/route-memory.ts'
 import { SlotMeter } from '../../../lib/host/launcher/measure/slot-meter.ts'
-import { addressOf, bindRaw, type RawSocket } from '../../../lib/host/launcher/raw-socket.ts'
-import type { RelayTarget } from '../../../lib/host/launcher/relay-connection.ts'
-import { Relay } from '../../../lib/host/launcher/relay.ts'
+import { addressOf, bindRaw, type RawSocket } from '../../../lib/host/launcher/sockets/listening.ts'
+import type { RelayTarget } from '../../../lib/host/launcher/tcp-proxy/connection.ts'
+import { Relay } from '../../../lib/host/launcher/tcp-proxy/relay.ts'
 import { listenOnFreePort } from '../ports.ts'
 import { until } from '../wait.ts'
 

@@ -24,7 +24,7 @@ import type { NodeConfig } from '../../../host/config/schema.ts'
 import { noticeVariable } from '../../../host/launcher/daemon-supervisor.ts'
 import type { LaunchConfig } from '../../../host/launcher/types.ts'
 import { fromText } from '../../../core/base/bytes.ts'
-import type { OutputLog } from '../../../host/launcher/output-log.ts'
+import type { OutputLog } from '../../../host/launcher/logs.ts'
 import { withoutFlags } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
@@ -329,7 +329,7 @@ async function createLog(context: CommandContext): Promise<Log> {
 
 async function createJournalLog(context: CommandContext): Promise<Log> {
   const { journalLog } = await import('../views/terminal-log.ts')
-  const files = await import('../../../host/launcher/output-log.ts')
+  const files = await import('../../../host/launcher/logs.ts')
   const readable = journalLog(context.terminal.stderr)
   const folder = join(resolveHome(context), 'log')
   // Opened at the first event, when the home has been created with its own permissions.

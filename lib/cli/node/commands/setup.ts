@@ -21,7 +21,7 @@ import {
   requireServiceManager
 } from '../../../daemon/systemd/service-manager.ts'
 import { serviceUnit, type UnitFile } from '../../../daemon/systemd/unit-files.ts'
-import { runningPid } from '../../../host/launcher/pid-files.ts'
+import { runningPid } from '../../../host/launcher/process/pid-files.ts'
 import { realClock } from '../../../host/system/clock.ts'
 import { realDisk } from '../../../host/system/disk.ts'
 import { realRandom } from '../../../host/system/random.ts'

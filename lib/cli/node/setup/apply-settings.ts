@@ -11,7 +11,7 @@ import { detailLines, printable } from '../../../daemon/status/failure-details.t
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { queryStatus } from '../../../daemon/systemd/readiness.ts'
 import type { SettingsView } from '../../../host/deploy/settings-handover.ts'
-import { runningPid } from '../../../host/launcher/pid-files.ts'
+import { runningPid } from '../../../host/launcher/process/pid-files.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { isOutOfDate, type HomePlan } from './prepare-home.ts'
 import { waitForDaemon, type StartedUnit } from './wait-for-app.ts'

@@ -1,7 +1,7 @@
 /** Recognises an app that listens elsewhere than its probes and its proxy connect. */
 import { portVariable } from '../../../core/records/ota-json/commands.ts'
-import { splitAddress } from '../../launcher/listening-sockets.ts'
-import { hostOf } from '../../launcher/port-owner.ts'
+import { splitAddress } from '../../launcher/sockets/listening.ts'
+import { hostOf } from '../../launcher/sockets/port-owner.ts'
 import {
   readDescriptorTargets,
   readListeners,

@@ -1,7 +1,7 @@
 import { open, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
-import { processLogsName } from '../../launcher/output-times.ts'
+import { processLogsName } from '../../launcher/logs.ts'
 import { onDisk } from '../../system/system-errors.ts'
 import { unlessGone } from '../../system/files.ts'
 

@@ -13,7 +13,7 @@ import {
   newOutputCounters,
   pythonTraceback
 } from '../../launcher/measure/error-output.ts'
-import { outputTimesName, processLogsName } from '../../launcher/output-times.ts'
+import { outputTimesName, processLogsName } from '../../launcher/logs.ts'
 import { unlessGone } from '../../system/files.ts'
 import { onDisk } from '../../system/system-errors.ts'
 import type { HomeContext } from '../spec/installation.ts'

@@ -3,7 +3,7 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MIB } from '../../../core/base/units.ts'
 import { processOfLine } from '../../../core/records/ota-json/process-names.ts'
-import { processLogsName } from '../../launcher/output-times.ts'
+import { processLogsName } from '../../launcher/logs.ts'
 import { unlessGone } from '../../system/files.ts'
 import {
   readFolderTail,

@@ -4,7 +4,7 @@ import { unreachable } from '../../../core/base/assert.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { mergeHeaders } from '../../../core/records/ota-json/probe-headers.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
-import { sendProxyHeader } from '../../launcher/proxy-protocol.ts'
+import { sendProxyHeader } from '../../launcher/sockets/proxy-protocol.ts'
 import type { Probe, ProbeOf } from '../../../core/records/ota-json/probes.ts'
 
 /** How the process to be probed can be reached. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { InstanceFacts } from '../../../core/processes/process-judge.ts'
-import { listPidFiles } from '../../launcher/pid-files.ts'
+import { listPidFiles } from '../../launcher/process/pid-files.ts'
 import type { ProcessView } from '../../launcher/types.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
 import type { HomeContext, Installation } from '../spec/installation.ts'

@@ -8,7 +8,7 @@ import type { RecoveryInput } from '../../../core/cutover/recover.ts'
 import { RunRecorder, runRecordFormat, type RunRecord } from '../../../core/cutover/run-record.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import * as json from '../../../core/records/json-format.ts'
-import { bootId } from '../../launcher/pid-files.ts'
+import { bootId } from '../../launcher/process/pid-files.ts'
 
 export interface RunFile {
   readonly last: RecoveryInput['lastRun']

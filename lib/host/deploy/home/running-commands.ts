@@ -1,6 +1,6 @@
 /** Records the commands of `ota-node exec`, whose releases must not be removed while they run. */
 import { join } from 'node:path'
-import { listPidFiles, removePidFile, writePidFile } from '../../launcher/pid-files.ts'
+import { listPidFiles, removePidFile, writePidFile } from '../../launcher/process/pid-files.ts'
 import type { Home } from './home.ts'
 
 /** Lasts until the returned function is called, or this process exits. */

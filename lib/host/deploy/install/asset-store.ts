@@ -13,9 +13,9 @@ import {
   encodeAssetIndex,
   readAssetIndex,
   type ReleaseAssets
-} from '../../launcher/asset-index.ts'
-import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
-import { hashedName } from '../../launcher/measure/path-segments.ts'
+} from '../../launcher/http-proxy/assets.ts'
+import { unlessRefused, type LauncherClient } from '../../launcher/client.ts'
+import { hashedName } from '../../launcher/measure/route-table.ts'
 import type { AssetFolder } from '../../../core/records/ota-json/top-level.ts'
 import { readOtaJson } from '../spec/runspec.ts'
 import type { InstalledTrees } from '../trees/installed-trees.ts'

@@ -8,7 +8,7 @@ import type { StateBefore } from '../../../core/records/ota-json/state-compatibi
 import { encodePointer, type Pair, type Pointer } from '../../../core/records/current-pointer.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
 import { haveSameAddresses } from '../spec/addresses.ts'
-import { oldLauncherWarning, type LauncherAge } from '../../launcher/launcher-age.ts'
+import { oldLauncherWarning, type LauncherAge } from '../../launcher/client.ts'
 import { checkStart } from '../spec/check-start.ts'
 import { withFastTimers } from '../spec/fast-timers.ts'
 import { InstalledTrees } from '../trees/installed-trees.ts'

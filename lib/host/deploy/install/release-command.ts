@@ -19,10 +19,10 @@ import {
   runningPid,
   startedAt,
   writePidFile
-} from '../../launcher/pid-files.ts'
+} from '../../launcher/process/pid-files.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { versionHealth } from '../../../core/cutover/version-health.ts'
-import { stopGroup } from '../../launcher/process-group.ts'
+import { stopGroup } from '../../launcher/process/stop.ts'
 import { signalGroup } from '../../system/deliver-signal.ts'
 import { runsReleaseCommand } from '../../../core/records/authority/pace-extension.ts'
 import type { Hook } from '../../../core/records/ota-json/types.ts'

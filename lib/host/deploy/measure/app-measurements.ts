@@ -15,7 +15,7 @@ import type {
 import type { MetricsEndpoint } from '../../../core/records/ota-json/types.ts'
 import type { CommandReply } from '../../launcher/requests.ts'
 import type { LauncherView, ProcessesView, SlotRequests, SlotView } from '../../launcher/types.ts'
-import { type LauncherClient, unlessRefused } from '../../launcher/launcher-client.ts'
+import { type LauncherClient, unlessRefused } from '../../launcher/client.ts'
 import { listPids, readStat, readStatus } from '../../system/proc.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import { readOtaJson } from '../spec/runspec.ts'

@@ -3,7 +3,7 @@ import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { unreachable } from '../../../core/base/assert.ts'
 import type { AppUser } from '../../sandbox/privileges/app-user.ts'
-import { runningPid } from '../../launcher/pid-files.ts'
+import { runningPid } from '../../launcher/process/pid-files.ts'
 import {
   listPids,
   readDescriptorTargets,

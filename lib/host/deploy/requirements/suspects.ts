@@ -2,7 +2,7 @@
 import { normalize } from 'node:path'
 import { diskMarginBytes } from '../../../core/base/limits.ts'
 import { MIB } from '../../../core/base/units.ts'
-import { splitAddress } from '../../launcher/listening-sockets.ts'
+import { splitAddress } from '../../launcher/sockets/listening.ts'
 import { pathExpander, spawnOrder } from '../spec/environment.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { findErrorHint, type ErrorHint } from './error-hints.ts'

@@ -1,7 +1,7 @@
 /** How the observer of a shadow starts the app and its probes. */
 import { accessSync, constants } from 'node:fs'
 import { resolve } from 'node:path'
-import { startProcess, type Started, type StartOptions } from '../../launcher/start-process.ts'
+import { startProcess, type Started, type StartOptions } from '../../launcher/process/start.ts'
 import { runBounded, type CommandResult, type RunBounds } from '../../system/run-bounded.ts'
 import type { ShadowJob } from './messages.ts'
 import { behindWrappers, type Command } from '../../sandbox/privileges/app-user.ts'

@@ -6,10 +6,16 @@ import { isCleanExit } from '../../../core/cutover/restart-backoff.ts'
 import type { ProcessExit } from '../../system/run-bounded.ts'
 import { openOutputPipes, type OutputPipes } from '../../system/output-pipes.ts'
 import { realClock } from '../../system/clock.ts'
-import { AppChannel } from '../../launcher/app-channel.ts'
-import { closeOutput, type Started } from '../../launcher/start-process.ts'
-import { portExpander, freePort } from '../../launcher/ports.ts'
-import { addressOf, bindRaw, isRaw, type RawSocket } from '../../launcher/raw-socket.ts'
+import { AppChannel } from '../../launcher/process/control-stream.ts'
+import { closeOutput, type Started } from '../../launcher/process/start.ts'
+import { portExpander, freePort } from '../../launcher/sockets/ports.ts'
+import {
+  addressOf,
+  bindRaw,
+  isRaw,
+  splitAddress,
+  type RawSocket
+} from '../../launcher/sockets/listening.ts'
 import { EgressMonitor } from '../../sandbox/egress/monitor.ts'
 import { signalGroup } from '../../system/deliver-signal.ts'
 import {
@@ -20,7 +26,6 @@ import {
   readStatus,
   readWrittenBytes
 } from '../../system/proc.ts'
-import { splitAddress } from '../../launcher/listening-sockets.ts'
 import type { Destination } from '../../sandbox/egress/destination.ts'
 import { listenersOf, listenNote } from '../diagnostics/listen-note.ts'
 import { probeEnvironment } from '../spec/environment.ts'

@@ -16,8 +16,8 @@ import type { Installation } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import type { ShadowJob } from './messages.ts'
 import type { Owner } from '../home/walk.ts'
-import { defaultPassOptions } from '../../launcher/start-process.ts'
-import { expandEnv } from '../../launcher/ports.ts'
+import { defaultPassOptions } from '../../launcher/process/start.ts'
+import { expandEnv } from '../../launcher/sockets/ports.ts'
 import { isWithin } from '../../../core/records/build-recipe.ts'
 
 /** Paths inside the jail, the same on every host. */

@@ -1,5 +1,5 @@
 /** Compares the public addresses of two versions. */
-import { splitAddress } from '../../launcher/listening-sockets.ts'
+import { splitAddress } from '../../launcher/sockets/listening.ts'
 import type { RunSpec } from './runspec-format.ts'
 
 export function haveSameAddresses(a: RunSpec, b: RunSpec): boolean {

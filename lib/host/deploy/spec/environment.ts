@@ -5,7 +5,7 @@ import {
   listenVariables
 } from '../../../core/records/ota-json/listen-variables.ts'
 import { defaultStopTarget } from '../../../core/records/ota-json/stop-target.ts'
-import { portExpander, portVariables, expandEnv } from '../../launcher/ports.ts'
+import { portExpander, portVariables, expandEnv } from '../../launcher/sockets/ports.ts'
 import type { SpawnOrder } from '../../launcher/types.ts'
 import { appPath } from '../../sandbox/jail/app-node.ts'
 import type { RunSpec } from './runspec-format.ts'

@@ -2,7 +2,7 @@
 import { constants, existsSync, statfsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { listPidFiles, startedAt } from '../../launcher/pid-files.ts'
+import { listPidFiles, startedAt } from '../../launcher/process/pid-files.ts'
 import { unlessUnreadable } from '../../system/files.ts'
 import { readOpenFiles, readProc, readWrittenBytes, withDescendants } from '../../system/proc.ts'
 import { findTagged } from '../../system/process-tag.ts'

@@ -17,7 +17,7 @@ import {
   type OwnFiles
 } from '../../../core/records/ota-json/own-files.ts'
 import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
-import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
+import { unlessRefused, type LauncherClient } from '../../launcher/client.ts'
 import { installationOf, type HomeContext } from '../spec/installation.ts'
 import { selectedProcesses } from '../spec/processes.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'

@@ -2,7 +2,7 @@
 import { isCleanExit, shortestRunMs } from '../../../core/cutover/restart-backoff.ts'
 import type { Slot } from '../../../core/cutover/state.ts'
 import type { SlotView } from '../../launcher/types.ts'
-import { emptyAppReport, type AppReport } from '../../launcher/app-messages.ts'
+import { emptyAppReport, type AppReport } from '../../launcher/process/control-stream.ts'
 import type { MemoryMonitor } from './memory-monitor.ts'
 import type { ResponsibilityProbe } from './responsibility-probe.ts'
 import type { Activatable } from './activator.ts'

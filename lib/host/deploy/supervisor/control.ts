@@ -1,8 +1,8 @@
 import type { Clock } from '../../../core/base/ports.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
-import type { AppMessage } from '../../launcher/app-messages.ts'
+import type { AppMessage } from '../../launcher/process/control-stream.ts'
 import type { LauncherEvent } from '../../launcher/types.ts'
-import { type LauncherClient, unlessRefused } from '../../launcher/launcher-client.ts'
+import { type LauncherClient, unlessRefused } from '../../launcher/client.ts'
 
 /** The result of a request; `unsent` if the app no longer reads its stream. */
 export type AppReply = AppMessage | 'silence' | 'unsent'

@@ -2,8 +2,13 @@ import { join } from 'node:path'
 import { SECOND } from '../../../core/base/units.ts'
 import type { PartFault } from '../../../core/records/node-faults.ts'
 import type { Probe } from '../../../core/records/ota-json/probes.ts'
-import { splitAddress } from '../../launcher/listening-sockets.ts'
-import { findHolder, listenersAt, listensItself, ownProcesses } from '../../launcher/port-owner.ts'
+import { splitAddress } from '../../launcher/sockets/listening.ts'
+import {
+  findHolder,
+  listenersAt,
+  listensItself,
+  ownProcesses
+} from '../../launcher/sockets/port-owner.ts'
 import type { HomeContext } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 

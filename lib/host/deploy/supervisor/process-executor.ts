@@ -8,10 +8,14 @@ import { otherSlot } from '../../../core/cutover/step-builder.ts'
 import { namedPortVariable } from '../../../core/records/ota-json/commands.ts'
 import type { PartFault } from '../../../core/records/node-faults.ts'
 import type { Argv } from '../../../core/records/ota-json/types.ts'
-import { noNetworkErrno } from '../../launcher/app-network.ts'
-import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
+import { noNetworkErrno } from '../../launcher/process/network.ts'
+import { LauncherRefusal, type LauncherClient } from '../../launcher/client.ts'
 import type { LauncherEvent, LauncherView, SlotView, SpawnOrder } from '../../launcher/types.ts'
-import { applyAppMessage, emptyAppReport, type AppMessage } from '../../launcher/app-messages.ts'
+import {
+  applyAppMessage,
+  emptyAppReport,
+  type AppMessage
+} from '../../launcher/process/control-stream.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import { noLocalApp, readRunSpec, withLocalTimeouts, type LocalApp } from '../spec/runspec.ts'

@@ -5,8 +5,8 @@ import { isRestartOp } from '../../../core/cutover/edges/operation.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { CutoverState, SlotName } from '../../../core/cutover/state.ts'
 import { pauseIdLength, type NodePause } from '../../../core/records/node-pace.ts'
-import type { RequestWait } from '../../launcher/drain-timeouts.ts'
-import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
+import type { RequestWait } from '../../launcher/sockets/routing.ts'
+import { unlessRefused, type LauncherClient } from '../../launcher/client.ts'
 import type { AppProcess } from './app-process.ts'
 
 export interface TrafficPauseDeps {

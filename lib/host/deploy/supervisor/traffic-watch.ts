@@ -7,7 +7,7 @@ import type { SlotName } from '../../../core/cutover/state.ts'
 import { otherSlot } from '../../../core/cutover/step-builder.ts'
 import { defaultWarmMs } from '../../../core/records/ota-json/service-sections.ts'
 import { immediateTimes } from '../../../core/rollout/plan/immediate-plan.ts'
-import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
+import { unlessRefused, type LauncherClient } from '../../launcher/client.ts'
 import type { LauncherView } from '../../launcher/types.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 

@@ -1,10 +1,10 @@
+/** The HTTP proxy's process. A running launcher spawns this path, so it must not move. */
 import { ignoreDebugSignal } from '../../system/debug-signal.ts'
-import { defaultBacklog } from '../listening-sockets.ts'
-import { isRaw } from '../raw-socket.ts'
-import type { Split } from '../split.ts'
-import { Assets } from './assets.ts'
-import type { Upstream } from './backend.ts'
-import { HoldProxy } from './proxy.ts'
+import { defaultBacklog, isRaw } from '../sockets/listening.ts'
+import type { Split } from '../sockets/routing.ts'
+import { Assets } from '../http-proxy/assets.ts'
+import type { Upstream } from '../http-proxy/backend.ts'
+import { HoldProxy } from '../http-proxy/proxy.ts'
 
 /**
  * Entry point of the proxy process for `proxy: hold`. It receives listening sockets from the

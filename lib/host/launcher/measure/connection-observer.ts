@@ -1,15 +1,18 @@
 import { latencyBucket } from '../../../core/records/measurement.ts'
 import { offeredProtocols } from '../http/client-hello.ts'
-import { llhttp } from '../http/llhttp.ts'
-import { bytesOf, type Chunk } from '../socket-io.ts'
-import { FrameReader } from '../http/frame-reader.ts'
+import { llhttp } from '../http/http1.ts'
+import { bytesOf, type Chunk } from '../sockets/io.ts'
+import { FrameReader } from '../http/http2-reader.ts'
 import { Http1Observer } from './http1-observer.ts'
 import { Http2Observer } from './http2-observer.ts'
 import { MeasuredStream } from './measured-request.ts'
-import type { Activity, ProtocolObserver } from './protocol-observer.ts'
-import type { RequestMeter } from './request-meter.ts'
+import {
+  PendingOutcome,
+  type ConnectionActivity,
+  type ProtocolObserver,
+  type RequestMeter
+} from './request-meter.ts'
 import { outcomes } from './outcomes.ts'
-import { PendingOutcome } from './pending-outcome.ts'
 
 const http2Preface = Buffer.from('PRI * HTTP/2.0')
 const httpResponse = Buffer.from('HTTP/')
@@ -45,7 +48,7 @@ export class ConnectionObserver {
   }
 
   /** Null if the protocol does not show whether a request is in progress. */
-  get activity(): Activity | null {
+  get activity(): ConnectionActivity | null {
     return this.#isSettled ? 'idle' : (this.#current?.activity ?? null)
   }
 
@@ -294,7 +297,7 @@ class TlsObserver implements ProtocolObserver {
     this.#nowMs = nowMs
   }
 
-  get activity(): Activity {
+  get activity(): ConnectionActivity {
     return this.#isRequestOpen ? 'request' : 'answered'
   }
 

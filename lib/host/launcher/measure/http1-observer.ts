@@ -1,22 +1,22 @@
 import {
-  headersOf,
   hasResponseBody,
   headerOf,
+  headersOf,
   isLocalRequest,
   keepsConnection,
-  type Head
-} from '../http/head.ts'
-import { maxHeadBytes, MessageParser } from '../http/message-parser.ts'
-import { SimpleMessage } from '../http/simple-message.ts'
-import { bytesOf, type Chunk } from '../socket-io.ts'
+  maxHeadBytes,
+  MessageParser,
+  SimpleMessage,
+  type MessageHead
+} from '../http/http1.ts'
+import { bytesOf, type Chunk } from '../sockets/io.ts'
 import { MeasuredRequest } from './measured-request.ts'
-import type { Activity, ProtocolObserver } from './protocol-observer.ts'
-import type { RequestMeter } from './request-meter.ts'
-import { isRedirect } from './redirects.ts'
+import type { ConnectionActivity, ProtocolObserver, RequestMeter } from './request-meter.ts'
+import { isRedirect } from './outcomes.ts'
 
 interface PendingRequest {
   readonly measured: MeasuredRequest
-  readonly head: Head
+  readonly head: MessageHead
   readonly keepAlive: boolean
   isComplete: boolean
 }
@@ -52,13 +52,13 @@ export class Http1Observer implements ProtocolObserver {
     this.#meter = meter
     const handler = {
       onBegin: () => void (this.#isInHead = true),
-      onHead: (head: Head) => this.#onRequest(head),
+      onHead: (head: MessageHead) => this.#onRequest(head),
       onEnd: () => this.#onSent()
     }
     this.#requests = new MessageParser('REQUEST', handler, parserOptions)
   }
 
-  get activity(): Activity | null {
+  get activity(): ConnectionActivity | null {
     if (this.#isFinished) return 'idle'
     if (this.#isTunnel) return 'stream'
     if (!this.#followsClient) return null
@@ -141,7 +141,7 @@ export class Http1Observer implements ProtocolObserver {
     this.#requests.close()
   }
 
-  #onRequest(head: Head): boolean {
+  #onRequest(head: MessageHead): boolean {
     const { method, url, keepAlive } = head
     this.isRecognised = true
     this.#isInHead = false
@@ -163,7 +163,7 @@ export class Http1Observer implements ProtocolObserver {
     if (request === this.#pending[0]) request.measured.sent(this.#nowMs, true)
   }
 
-  #onResponse(head: Head): boolean {
+  #onResponse(head: MessageHead): boolean {
     const { status } = head
     if (status < 200 && status !== 101) return false
     const request = this.#pending[0]

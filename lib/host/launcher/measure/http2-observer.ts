@@ -1,7 +1,6 @@
 import { Http2Reader, type Http2Handler } from '../http/http2-reader.ts'
 import { MeasuredRequest } from './measured-request.ts'
-import type { Activity, ProtocolObserver } from './protocol-observer.ts'
-import type { RequestMeter } from './request-meter.ts'
+import type { ConnectionActivity, ProtocolObserver, RequestMeter } from './request-meter.ts'
 
 type Fields = ReadonlyMap<string, string>
 
@@ -52,7 +51,7 @@ export class Http2Observer implements ProtocolObserver {
     })
   }
 
-  get activity(): Activity | null {
+  get activity(): ConnectionActivity | null {
     if (this.#isStopped) return null
     for (const request of this.#streams.values()) if (!request.isLongLived) return 'request'
     return this.#streams.size === 0 ? 'idle' : 'stream'

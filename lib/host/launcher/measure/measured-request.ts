@@ -1,10 +1,14 @@
 import { grpcStatusName } from '../../../core/records/grpc-status.ts'
 import { latencyBucket } from '../../../core/records/measurement.ts'
-import { outcomeOfGrpcStatus, outcomeOfStatus, outcomes, type RequestOutcome } from './outcomes.ts'
-import { requestKey } from './path-segments.ts'
-import { PendingOutcome, stallMs } from './pending-outcome.ts'
-import type { HeaderOf } from './redirects.ts'
-import type { RequestMeter } from './request-meter.ts'
+import {
+  outcomeOfGrpcStatus,
+  outcomeOfStatus,
+  outcomes,
+  type HeaderOf,
+  type RequestOutcome
+} from './outcomes.ts'
+import { requestKey } from './route-table.ts'
+import { PendingOutcome, stallMs, type RequestMeter } from './request-meter.ts'
 
 const eventStream = /^text\/event-stream/i
 /** A later cut is probably a write timeout, which a short baseline may not have shown yet. */

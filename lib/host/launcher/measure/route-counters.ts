@@ -6,9 +6,8 @@ import {
   type RouteCounts
 } from '../../../core/records/measurement.ts'
 import { outcomes, type OutcomeSink, type RequestOutcome } from './outcomes.ts'
-import { isFingerprinted } from './path-segments.ts'
+import { anySegment, isFingerprinted, RouteTable, type RouteEntry } from './route-table.ts'
 import type { RouteMemory } from './route-memory.ts'
-import { anySegment, RouteTable, type Route } from './route-table.ts'
 
 /** Some of a version's routes. All of them would not fit in one control message. */
 export interface RoutePage {
@@ -49,7 +48,7 @@ const hasWord = /\/[^:*]/
  */
 class FailingPathCounters {
   readonly #table = new RouteTable()
-  readonly #counts = new WeakMap<Route, { failures: number; refusals: number }>()
+  readonly #counts = new WeakMap<RouteEntry, { failures: number; refusals: number }>()
 
   /** The paths with the most failures; undefined if there are none. */
   get worst(): FailingPaths | undefined {
@@ -76,7 +75,7 @@ export class RouteCounters implements OutcomeSink {
   /** The version has been told to stop serving, so it is right to end its streams. */
   isStopping = false
   readonly #memory: RouteMemory
-  #tallies = new WeakMap<Route, Tally>()
+  #tallies = new WeakMap<RouteEntry, Tally>()
   /** Connections by `TCP name` or `TLS name`, and the routes that are not in the table. */
   readonly #others = new Map<string, Counts>()
   #failingPaths = new FailingPathCounters()
@@ -157,14 +156,14 @@ export class RouteCounters implements OutcomeSink {
     ])
   }
 
-  #learn(key: string, outcome: RequestOutcome, nowMs: number): Route | null {
+  #learn(key: string, outcome: RequestOutcome, nowMs: number): RouteEntry | null {
     const route = this.#memory.table.learn(key, nowMs)
     this.#memory.markWorked(key)
     if (route !== null && outcome === outcomes.content) route.hasBody = true
     return route
   }
 
-  #ofAnswer(route: Route, nowMs: number): Counts {
+  #ofAnswer(route: RouteEntry, nowMs: number): Counts {
     const tally = this.#tally(route)
     tally.succeededMs = nowMs
     return tally.counts
@@ -199,7 +198,7 @@ export class RouteCounters implements OutcomeSink {
    * Anyone can ask for an identifier that does not exist. That is the version's fault only if the
    * same path worked before, or if nothing on the route works any more.
    */
-  #shouldHaveWorked(key: string, route: Route, nowMs: number): boolean {
+  #shouldHaveWorked(key: string, route: RouteEntry, nowMs: number): boolean {
     if (this.#memory.hasWorked(key) && !isFingerprinted(key)) return true
     if (!hasWord.test(route.name)) return false
     const gapMs = route.uses === 0 ? 0 : (nowMs - route.sinceMs) / route.uses
@@ -207,7 +206,7 @@ export class RouteCounters implements OutcomeSink {
     return nowMs - sinceMs >= Math.max(minSilenceMs, silentGaps * gapMs)
   }
 
-  #tally(route: Route): Tally {
+  #tally(route: RouteEntry): Tally {
     const known = this.#tallies.get(route)
     if (known !== undefined) return known
     const tally = { counts: new Counts(), succeededMs: this.#firstMs ?? 0 }

@@ -1,9 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { replaceFileSync } from '../../system/files.ts'
 import { bestEffort } from '../../system/system-errors.ts'
-import type { ReleaseAssets } from '../asset-index.ts'
-import { hashedName, isBuildOutput } from './path-segments.ts'
-import { hashOf, RouteTable } from './route-table.ts'
+import type { ReleaseAssets } from '../http-proxy/assets.ts'
+import { hashedName, hashOf, isBuildOutput, RouteTable } from './route-table.ts'
 
 const saveIntervalMs = 60_000
 /** A name, followed by ` +` if the route has answered with a body. */

@@ -8,9 +8,9 @@ import { isCrashLoop, recordExit } from '../../../core/cutover/restart-backoff.t
 import type { Log } from '../../../core/base/ports.ts'
 import type { LauncherView, PackagedDaemon, SlotView } from '../types.ts'
 import { handleCommand, type CommandHandlers } from '../requests.ts'
-import { runningNode } from '../running-node.ts'
-import { ControlServer } from '../control-server.ts'
-import { socketPath } from '../socket-path.ts'
+import { runningNode } from '../../system/proc.ts'
+import { LauncherServer } from '../control-server.ts'
+import { socketPath } from '../unix-socket.ts'
 import { findDaemonScript, resetToPackaged, readPointer } from './home-files.ts'
 
 type SlotName = 'a' | 'b'
@@ -42,7 +42,7 @@ export interface DaemonSelectorDeps {
  */
 export class DaemonSelector {
   readonly #deps: DaemonSelectorDeps
-  readonly #server: ControlServer
+  readonly #server: LauncherServer
   readonly #slots: Record<SlotName, SlotView | null> = { a: null, b: null }
   /** Releases that this launcher will not start again. */
   readonly #unfit = new Set<string>()
@@ -59,7 +59,7 @@ export class DaemonSelector {
 
   constructor(deps: DaemonSelectorDeps) {
     this.#deps = deps
-    this.#server = new ControlServer((command, request) =>
+    this.#server = new LauncherServer((command, request) =>
       handleCommand(this.#handlers, command, request)
     )
   }

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 import { decodeSignedText } from '../../../core/base/user-text.ts'
 import { tryDecodePointer, type Pointer } from '../../../core/records/current-pointer.ts'
 import { readOrNull, replaceFileSync, syncPathSync, unlessUnreadable } from '../../system/files.ts'
-import { parseObject } from '../json-lines.ts'
+import { parseObject } from '../unix-socket.ts'
 
 /** Null if `current` is missing or unreadable. */
 export function readPointer(home: string): Pointer | null {

@@ -3,10 +3,9 @@ import { statSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
+import { startTime } from '../../../../lib/host/launcher/process/pid-files.ts'
 import { httpGet } from '../../../support/host/http-load.ts'
-import type { LauncherRig } from '../../../support/host/launcher-rig.ts'
-import { openRig } from '../../../support/host/launcher-rig.ts'
+import { openRig, type LauncherRig } from '../../../support/host/launcher-rig.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
 

@@ -4,8 +4,8 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { graceOf, defaultStopSettings } from '../../../../lib/host/deploy/supervisor/app-process.ts'
-import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
-import { endStrays } from '../../../../lib/host/launcher/process-group.ts'
+import { startTime } from '../../../../lib/host/launcher/process/pid-files.ts'
+import { endStrays } from '../../../../lib/host/launcher/process/stop.ts'
 import { LauncherRig } from '../../../support/host/launcher-rig.ts'
 
 const release = 'a'.repeat(52)

@@ -4,10 +4,9 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
+import { startTime } from '../../../../lib/host/launcher/process/pid-files.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'
-import type { LauncherRig } from '../../../support/host/launcher-rig.ts'
-import { type OtaOverrides, openRig } from '../../../support/host/launcher-rig.ts'
+import { openRig, type LauncherRig, type OtaOverrides } from '../../../support/host/launcher-rig.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
 

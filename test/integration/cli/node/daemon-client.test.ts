@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { ControlServer, type ControlApi } from '../../../../lib/net/control/server.ts'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
-import { socketPath } from '../../../../lib/host/launcher/socket-path.ts'
+import { socketPath } from '../../../../lib/host/launcher/unix-socket.ts'
 import { binPath } from '../../../support/paths.ts'
 
 const bin = binPath('ota-node')

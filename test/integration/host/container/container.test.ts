@@ -22,7 +22,7 @@ import {
   removeContainer
 } from '../../../../lib/host/container/remove.ts'
 import { readState } from '../../../../lib/host/container/runtime.ts'
-import { stopDescendants } from '../../../../lib/host/launcher/process-group.ts'
+import { stopDescendants } from '../../../../lib/host/launcher/process/stop.ts'
 import { newProcessTag } from '../../../../lib/host/system/process-tag.ts'
 import { noLimits } from '../../../../lib/host/sandbox/privileges/limits.ts'
 import { readChildren, readStat } from '../../../../lib/host/system/proc.ts'

@@ -10,7 +10,7 @@ import { noop } from '../../../../lib/core/base/noop.ts'
 import { MIB } from '../../../../lib/core/base/units.ts'
 import { checkIsolation } from '../../../../lib/host/deploy/runners/container/container-runner.ts'
 import { runInContainer } from '../../../../lib/host/container/command.ts'
-import { NetworkNamespace } from '../../../../lib/host/launcher/network-namespace.ts'
+import { NetworkNamespace } from '../../../../lib/host/launcher/process/network.ts'
 import { noLimits } from '../../../../lib/host/sandbox/privileges/limits.ts'
 import type { Isolation } from '../../../../lib/core/records/image/isolation.ts'
 import {

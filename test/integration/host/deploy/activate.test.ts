@@ -1,7 +1,7 @@
 // Data releases with an `activate` command, on a real launcher and deployer.
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
-import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
+import { startTime } from '../../../../lib/host/launcher/process/pid-files.ts'
 import { dataId, type DataNode, ServiceNode } from '../../../support/host/data-node.ts'
 import { releases } from '../../../support/host/test-daemon.ts'
 import { until } from '../../../support/wait.ts'

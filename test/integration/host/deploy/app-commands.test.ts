@@ -13,7 +13,7 @@ import {
   residentBytes
 } from '../../../../lib/host/deploy/requirements/memory-check.ts'
 import { runBounded, type CommandResult } from '../../../../lib/host/system/run-bounded.ts'
-import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
+import { startTime } from '../../../../lib/host/launcher/process/pid-files.ts'
 import { signalGroup } from '../../../../lib/host/system/deliver-signal.ts'
 import { detectConfinement, dropPrivileges } from '../../../../lib/host/sandbox/privileges/drop.ts'
 import { noLimits } from '../../../../lib/host/sandbox/privileges/limits.ts'

@@ -3,8 +3,7 @@ import test, { type TestContext } from 'brittle'
 import { mkdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { socketPath } from '../../../../lib/host/launcher/socket-path.ts'
-import { onLines, sendLine } from '../../../../lib/host/launcher/json-lines.ts'
+import { onLines, sendLine, socketPath } from '../../../../lib/host/launcher/unix-socket.ts'
 import {
   packagedName,
   DaemonSelector

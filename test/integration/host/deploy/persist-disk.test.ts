@@ -3,7 +3,7 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { noop } from '../../../../lib/core/base/noop.ts'
-import { Confinement } from '../../../../lib/host/launcher/confinement.ts'
+import { Confinement } from '../../../../lib/host/launcher/process/confinement.ts'
 import type { SpawnOrder } from '../../../../lib/host/launcher/types.ts'
 import {
   diskRecordPath,

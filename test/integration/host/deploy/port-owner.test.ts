@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { identify } from '../../../../lib/host/launcher/port-owner.ts'
+import { identify } from '../../../../lib/host/launcher/sockets/port-owner.ts'
 
 async function identityOf(t: TestContext, script: string, text: string): Promise<string | null> {
   const cwd = await t.tmp()

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
+import { startTime } from '../../../../lib/host/launcher/process/pid-files.ts'
 import type { CustomRelease } from '../../../support/host/test-daemon.ts'
 import { local, newHome, TestHost } from '../../../support/host/test-host.ts'
 import { waitFor } from '../../../support/wait.ts'

@@ -2,7 +2,7 @@ import test from 'brittle'
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
-import { AppChannel } from '../../../../lib/host/launcher/app-channel.ts'
+import { AppChannel } from '../../../../lib/host/launcher/process/control-stream.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
 
 test('a ping that arrives while the launcher is stalled resets the watchdog', async (t) => {

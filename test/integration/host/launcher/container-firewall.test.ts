@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import test, { type TestContext } from 'brittle'
 import { hostAddress } from '../../../../lib/core/base/addresses.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
-import { NetworkNamespace } from '../../../../lib/host/launcher/network-namespace.ts'
+import { NetworkNamespace } from '../../../../lib/host/launcher/process/network.ts'
 import { enterOwnNetwork } from '../../../support/own-network.ts'
 import { until } from '../../../support/wait.ts'
 

@@ -14,7 +14,7 @@ import {
   proxyAddress
 } from '../../../../lib/core/base/addresses.ts'
 import { DirectDialDht } from '../../../../lib/net/gossip/discovery/dht-node.ts'
-import { NetworkNamespace } from '../../../../lib/host/launcher/network-namespace.ts'
+import { NetworkNamespace } from '../../../../lib/host/launcher/process/network.ts'
 import { encodeDnsAnswer, parseDnsQuery } from '../../../../lib/host/sandbox/egress/resolver.ts'
 import { listPids, readProc } from '../../../../lib/host/system/proc.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'

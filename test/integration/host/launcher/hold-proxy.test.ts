@@ -8,7 +8,7 @@ import {
   HoldProxy,
   defaultHoldBounds,
   type HoldBounds
-} from '../../../../lib/host/launcher/hold/proxy.ts'
+} from '../../../../lib/host/launcher/http-proxy/proxy.ts'
 import { startLoad } from '../../../support/host/http-load.ts'
 import { openRig } from '../../../support/host/launcher-rig.ts'
 import { listen, stopClock } from '../../../support/host/proxies.ts'

@@ -30,7 +30,7 @@ async function withoutDescriptors(imports: string, body: string): Promise<string
 
 test('an app that cannot be started for lack of descriptors reports that', { skip }, async (t) => {
   const imports = `
-    import { startProcess } from '${host}launcher/start-process.js'
+    import { startProcess } from '${host}launcher/process/start.js'
     import { socketPipes } from '${host}system/output-pipes.js'`
   const body = `
     const order = { argv: ['/bin/true'], env: {}, cwd: '/', ports: [] }
@@ -41,13 +41,13 @@ test('an app that cannot be started for lack of descriptors reports that', { ski
 })
 
 test('so does the network of a container', { skip }, async (t) => {
-  const imports = `import { NetworkNamespace } from '${host}launcher/network-namespace.js'`
+  const imports = `import { NetworkNamespace } from '${host}launcher/process/network.js'`
   const body = 'print(await NetworkNamespace.create())'
   t.is(await withoutDescriptors(imports, body), 'spawn unshare EMFILE')
 })
 
 test('the hold proxy starts once there are descriptors again', { skip }, async (t) => {
-  const imports = `import { HoldSupervisor } from '${host}launcher/hold/supervisor.js'`
+  const imports = `import { HoldSupervisor } from '${host}launcher/http-proxy/supervisor.js'`
   const body = `
     const hold = new HoldSupervisor(${JSON.stringify(await t.tmp())}, () => {})
     hold.open('web', () => undefined)

@@ -1,7 +1,6 @@
 import test from 'brittle'
 import { spawn } from 'node:child_process'
-import { ListeningSockets } from '../../../../lib/host/launcher/listening-sockets.ts'
-import { addressOf } from '../../../../lib/host/launcher/raw-socket.ts'
+import { addressOf, ListeningSockets } from '../../../../lib/host/launcher/sockets/listening.ts'
 
 const block = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 

@@ -2,15 +2,15 @@
 import test from 'brittle'
 import { launcherLineBytesMax } from '../../../../lib/core/base/limits.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
-import { ControlServer } from '../../../../lib/host/launcher/control-server.ts'
-import { LauncherClient } from '../../../../lib/host/launcher/launcher-client.ts'
-import { socketPath } from '../../../../lib/host/launcher/socket-path.ts'
+import { LauncherServer } from '../../../../lib/host/launcher/control-server.ts'
+import { LauncherClient } from '../../../../lib/host/launcher/client.ts'
+import { socketPath } from '../../../../lib/host/launcher/unix-socket.ts'
 
 test('a request that is too long is refused, and the connection stays', async (t) => {
   const folder = await t.tmp()
   const room =
     launcherLineBytesMax - JSON.stringify({ slot: 'a', line: '', id: 2, do: 'send' }).length
-  const server = new ControlServer((_, { line }) => ({ sent: String(line).length === room }))
+  const server = new LauncherServer((_, { line }) => ({ sent: String(line).length === room }))
   await server.listen(socketPath(folder, 'launcher.sock'))
   const { client } = await LauncherClient.open(folder, noop, noop)
   t.teardown(async () => {

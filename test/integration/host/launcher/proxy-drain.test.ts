@@ -3,8 +3,8 @@ import { createServer, type ServerResponse } from 'node:http'
 import * as net from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import test from 'brittle'
-import { defaultHoldBounds } from '../../../../lib/host/launcher/hold/proxy.ts'
-import { drainLeftMs } from '../../../../lib/host/launcher/drain-timeouts.ts'
+import { defaultHoldBounds } from '../../../../lib/host/launcher/http-proxy/proxy.ts'
+import { drainLeftMs } from '../../../../lib/host/launcher/sockets/routing.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import {
   holdFor,

@@ -1,7 +1,7 @@
 /** Only trusted proxies may describe the original request to the app. */
 import * as net from 'node:net'
 import test, { type TestContext } from 'brittle'
-import { TrustedProxies } from '../../../../lib/host/launcher/hold/forwarding.ts'
+import { TrustedProxies } from '../../../../lib/host/launcher/http-proxy/message.ts'
 import { holdFor, RawClient } from '../../../support/host/proxies.ts'
 import { until } from '../../../support/wait.ts'
 

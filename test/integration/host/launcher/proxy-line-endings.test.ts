@@ -1,7 +1,7 @@
 /** Messages whose lines end in LF alone, through the hold proxy. */
 import { createServer, type Socket } from 'node:net'
 import test, { type TestContext } from 'brittle'
-import { MessageParser } from '../../../../lib/host/launcher/http/message-parser.ts'
+import { MessageParser } from '../../../../lib/host/launcher/http/http1.ts'
 import { holdFor, RawClient } from '../../../support/host/proxies.ts'
 
 const get = 'GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n'

@@ -2,7 +2,7 @@
 import { createServer, get as httpGet, type ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
-import { awaitLongRequests } from '../../../../lib/host/launcher/relay-drain.ts'
+import { awaitLongRequests } from '../../../../lib/host/launcher/tcp-proxy/relay.ts'
 import { holdFor, listen, RawClient, relayFor, stopClock } from '../../../support/host/proxies.ts'
 import { until } from '../../../support/wait.ts'
 

@@ -1,10 +1,9 @@
 import { once } from 'node:events'
 import test, { type TestContext } from 'brittle'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
+import { startTime } from '../../../../lib/host/launcher/process/pid-files.ts'
 import { httpGet } from '../../../support/host/http-load.ts'
-import type { LauncherRig } from '../../../support/host/launcher-rig.ts'
-import { type OtaOverrides, openRig } from '../../../support/host/launcher-rig.ts'
+import { openRig, type LauncherRig, type OtaOverrides } from '../../../support/host/launcher-rig.ts'
 
 /** `ota-node quit --keep-app` stops the launcher and daemon but leaves the app running. */
 const release = '1'.repeat(52)

@@ -2,8 +2,8 @@
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { noop } from '../../../../lib/core/base/noop.ts'
-import { Confinement } from '../../../../lib/host/launcher/confinement.ts'
-import { ProcessSet } from '../../../../lib/host/launcher/processes/process-set.ts'
+import { Confinement } from '../../../../lib/host/launcher/process/confinement.ts'
+import { ProcessSet } from '../../../../lib/host/launcher/workers/process-set.ts'
 import type { ProcessOrder } from '../../../../lib/host/launcher/types.ts'
 import { waitFor } from '../../../support/wait.ts'
 

@@ -6,8 +6,7 @@ import test, { type TestContext } from 'brittle'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { runProgram } from '../../../../lib/cli/shared/program.ts'
 import { nodeProgram } from '../../../../lib/cli/node/program.ts'
-import { OutputLog } from '../../../../lib/host/launcher/output-log.ts'
-import { TimedOutputLog } from '../../../../lib/host/launcher/output-times.ts'
+import { OutputLog, TimedOutputLog } from '../../../../lib/host/launcher/logs.ts'
 
 function logs(home: string, ...flags: string[]) {
   const stop = new AbortController()

@@ -4,7 +4,7 @@ import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { hookCommands } from '../../../../lib/core/records/ota-json/hook-commands.ts'
 import { nextDueMs } from '../../../../lib/core/records/ota-json/schedule.ts'
 import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
-import { decodeAppFile, encodeAppFile } from '../../../../lib/host/launcher/app-file.ts'
+import { decodeAppFile, encodeAppFile } from '../../../../lib/host/launcher/fallback-start.ts'
 import { parseSpawnOrder } from '../../../../lib/host/launcher/requests.ts'
 
 const start = ['job']

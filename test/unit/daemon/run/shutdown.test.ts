@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import test from 'brittle'
 import { detectShutdown } from '../../../../lib/daemon/run/shutdown.ts'
-import { socketPath } from '../../../../lib/host/launcher/socket-path.ts'
+import { socketPath } from '../../../../lib/host/launcher/unix-socket.ts'
 import { DrivenClock } from '../../../support/clocks.ts'
 
 test('a shutdown is recognised also if the daemon wakes before the socket is closed', async (t) => {

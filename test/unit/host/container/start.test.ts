@@ -4,7 +4,7 @@ import { appVariables, containerCommand } from '../../../../lib/host/container/h
 import { withInit } from '../../../../lib/host/container/bundle.ts'
 import { signalNumber } from '../../../../lib/host/container/signals.ts'
 import { resolveUser } from '../../../../lib/host/container/image-root.ts'
-import { decodeAppFile, encodeAppFile } from '../../../../lib/host/launcher/app-file.ts'
+import { decodeAppFile, encodeAppFile } from '../../../../lib/host/launcher/fallback-start.ts'
 import { containerViolation } from '../../../../lib/host/sandbox/privileges/launcher-policy.ts'
 import { noLimits } from '../../../../lib/host/sandbox/privileges/limits.ts'
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { readLogTail, type LogCursor } from '../../../../lib/host/deploy/diagnostics/log-tail.ts'
-import { TimedOutputLog } from '../../../../lib/host/launcher/output-times.ts'
+import { TimedOutputLog } from '../../../../lib/host/launcher/logs.ts'
 import { removeTree } from '../../../support/remove-tree.ts'
 
 function openLog(t: TestContext) {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import type { LogCursor } from '../../../../lib/host/deploy/diagnostics/log-tail.ts'
 import { readProcessTail } from '../../../../lib/host/deploy/diagnostics/process-log.ts'
-import { TimedOutputLog } from '../../../../lib/host/launcher/output-times.ts'
+import { TimedOutputLog } from '../../../../lib/host/launcher/logs.ts'
 
 const mask = { reach: 0, withheld: { ends: [], note: 'withheld' }, find: () => [] }
 const megabyte = Buffer.from(`${'noisy.1 | '.padEnd(999, 'x')}\n`.repeat(1_000))

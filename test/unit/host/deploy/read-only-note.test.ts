@@ -1,6 +1,6 @@
 import test, { type TestContext } from 'brittle'
 import { FailureStore } from '../../../../lib/host/deploy/diagnostics/failure-store.ts'
-import { TimedOutputLog } from '../../../../lib/host/launcher/output-times.ts'
+import { TimedOutputLog } from '../../../../lib/host/launcher/logs.ts'
 import { disk, writeTree, type TreeSpec } from '../../../support/core/artifact/trees.ts'
 
 async function messageFor(t: TestContext, output: string, exitCode = 1, files: TreeSpec = {}) {

@@ -1,21 +1,19 @@
 /** Parsing and rate limiting of the app control stream. */
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { isSendable } from '../../../../lib/host/launcher/app-channel.ts'
 import {
   applyAppMessage,
-  emptyAppReport,
-  parseAppMessage,
-  type AppReport
-} from '../../../../lib/host/launcher/app-messages.ts'
-import {
   ControlLines,
+  emptyAppReport,
+  isSendable,
   lineBytesMax,
   linesPerSecondMax,
   metricsPerSecondMax,
+  parseAppMessage,
   parseLine,
-  urgentPerSecondMax
-} from '../../../../lib/host/launcher/control-lines.ts'
+  urgentPerSecondMax,
+  type AppReport
+} from '../../../../lib/host/launcher/process/control-stream.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 

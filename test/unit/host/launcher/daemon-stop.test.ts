@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { DaemonSupervisor } from '../../../../lib/host/launcher/daemon-supervisor.ts'
-import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
+import { startTime } from '../../../../lib/host/launcher/process/pid-files.ts'
 import { waitFor } from '../../../support/wait.ts'
 
 /** At SIGTERM, it sends its first helper another signal and records which one ended it. */

@@ -5,12 +5,12 @@ import {
   endsInError,
   errorKeyword,
   ErrorOutput,
+  failedJobFormats,
+  failurePhrases,
   gradeOf,
   newOutputCounters,
   type OutputCounters
 } from '../../../../lib/host/launcher/measure/error-output.ts'
-import { failedJobFormats } from '../../../../lib/host/launcher/measure/failed-jobs.ts'
-import { failurePhrases } from '../../../../lib/host/launcher/measure/failure-words.ts'
 import { parseLogLine } from '../../../../lib/host/launcher/measure/log-record.ts'
 import * as lines from './output-lines.ts'
 

@@ -2,7 +2,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
-import { runningPid, writePidFile } from '../../../../lib/host/launcher/pid-files.ts'
+import { runningPid, writePidFile } from '../../../../lib/host/launcher/process/pid-files.ts'
 
 test('a reused pid is not mistaken for the recorded process', async (t) => {
   const folder = await t.tmp()

@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { noop } from '../../../../lib/core/base/noop.ts'
-import { PortGuard } from '../../../../lib/host/launcher/port-guard.ts'
+import { PortGuard } from '../../../../lib/host/launcher/sockets/ports.ts'
 
 test('the port of an exited process stays blocked until a successor uses it', (t) => {
   const seen: boolean[] = []

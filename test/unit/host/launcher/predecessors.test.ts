@@ -1,6 +1,6 @@
 /** A new worker waits for the old ones whose work it may do, and for no others. */
 import test from 'brittle'
-import { mustWaitFor } from '../../../../lib/host/launcher/processes/process-set.ts'
+import { mustWaitFor } from '../../../../lib/host/launcher/workers/process-set.ts'
 import type { ProcessOrder } from '../../../../lib/host/launcher/types.ts'
 
 /** Each word is `NAME`, with `=COMMAND`, `*COUNT`, `@` for a schedule or `!` for one node only. */

@@ -2,10 +2,10 @@
 import test from 'brittle'
 import { Listeners } from '../../../../lib/host/deploy/supervisor/listeners.ts'
 import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
-import { proxyHeader } from '../../../../lib/host/launcher/proxy-protocol.ts'
+import { proxyHeader } from '../../../../lib/host/launcher/sockets/proxy-protocol.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import type { RunSpec } from '../../../../lib/host/deploy/spec/runspec-format.ts'
-import type { LauncherClient } from '../../../../lib/host/launcher/launcher-client.ts'
+import type { LauncherClient } from '../../../../lib/host/launcher/client.ts'
 import type { ProxyProtocol } from '../../../../lib/core/records/ota-json/probes.ts'
 
 function header(version: ProxyProtocol, from: string | undefined, to: string): string | undefined {

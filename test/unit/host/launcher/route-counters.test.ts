@@ -4,10 +4,13 @@ import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
 import { outcomeOfStatus } from '../../../../lib/host/launcher/measure/outcomes.ts'
-import { hashedName, requestKey } from '../../../../lib/host/launcher/measure/path-segments.ts'
+import {
+  hashedName,
+  hashOf,
+  requestKey
+} from '../../../../lib/host/launcher/measure/route-table.ts'
 import { RouteCounters } from '../../../../lib/host/launcher/measure/route-counters.ts'
 import { RouteMemory } from '../../../../lib/host/launcher/measure/route-memory.ts'
-import { hashOf } from '../../../../lib/host/launcher/measure/route-table.ts'
 import { maxRoutes, type RouteCounts } from '../../../../lib/core/records/measurement.ts'
 
 /** One version. Each request takes 50 ms of the clock that it shares with `previous`. */

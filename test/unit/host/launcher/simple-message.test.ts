@@ -1,9 +1,11 @@
 /** The shortcut for small messages must agree with llhttp. */
 import test from 'brittle'
-import type { Head } from '../../../../lib/host/launcher/http/head.ts'
-import { Fields } from '../../../../lib/host/launcher/hold/headers.ts'
-import { MessageParser } from '../../../../lib/host/launcher/http/message-parser.ts'
-import { parseSimple } from '../../../../lib/host/launcher/http/simple-message.ts'
+import {
+  MessageParser,
+  parseSimple,
+  type MessageHead
+} from '../../../../lib/host/launcher/http/http1.ts'
+import { HeaderFields } from '../../../../lib/host/launcher/http-proxy/message.ts'
 
 const samples = [
   ['REQUEST', 'GET /a?b=c HTTP/1.1\r\nHost: a.test\r\nConnection: Keep-Alive\r\n\r\n'],
@@ -33,9 +35,9 @@ function events(type: 'REQUEST' | 'RESPONSE', parts: readonly (Buffer | string)[
   const seen: unknown[] = []
   let body = ''
   const handler = {
-    onHead: (head: Head) => {
+    onHead: (head: MessageHead) => {
       const { method, url, status, reason, headers, isHttp11, isUpgrade, keepAlive } = head
-      const fields = new Fields(head)
+      const fields = new HeaderFields(head)
       const request = type === 'REQUEST' ? fields : fields.length
       seen.push(method, url, status, reason, headers, isHttp11, isUpgrade, keepAlive, request)
       return true

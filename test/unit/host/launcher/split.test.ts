@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { parseSplit } from '../../../../lib/host/launcher/requests.ts'
-import { pickSide } from '../../../../lib/host/launcher/split.ts'
+import { pickSide } from '../../../../lib/host/launcher/sockets/routing.ts'
 
 const clients = Array.from({ length: 10_000 }, (_, i) => `127.0.${i >> 8}.${i & 255}`)
 

@@ -2,7 +2,7 @@
 import { readlinkSync } from 'node:fs'
 import { execInContainer } from '../../../container/command.ts'
 import { containerCommand } from '../../../container/helper.ts'
-import { startProcess } from '../../../launcher/start-process.ts'
+import { startProcess } from '../../../launcher/process/start.ts'
 import { serveObserver } from '../../shadow/app-observer.ts'
 import type { ContainerShadowJob } from './shadow.ts'
 import { ignoreDebugSignal } from '../../../system/debug-signal.ts'

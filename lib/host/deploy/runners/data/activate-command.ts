@@ -8,7 +8,7 @@ import {
   allowActivateFlag
 } from '../../../../core/records/ota-json/activate-section.ts'
 import type { Activate } from '../../../../core/records/ota-json/types.ts'
-import { removePidFile, runningPid, writePidFile } from '../../../launcher/pid-files.ts'
+import { removePidFile, runningPid, writePidFile } from '../../../launcher/process/pid-files.ts'
 import { appPath } from '../../../sandbox/jail/app-node.ts'
 import { runBounded, describeExit } from '../../../system/run-bounded.ts'
 import { signalGroup } from '../../../system/deliver-signal.ts'

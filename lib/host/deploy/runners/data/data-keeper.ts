@@ -7,7 +7,7 @@ import type { Activation } from './activation.ts'
 import { linkedRelease, setLink } from './data-link.ts'
 import { readDataSpec, serviceSettingsOf } from './data-spec.ts'
 import type { RunnerContext } from '../../runner/runner.ts'
-import { unlessRefused } from '../../../launcher/launcher-client.ts'
+import { unlessRefused } from '../../../launcher/client.ts'
 
 /** No crash reveals damage to data, so its files are hashed regularly. */
 const verifyEveryMs = 6 * HOUR
