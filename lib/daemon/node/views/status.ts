@@ -279,7 +279,8 @@ function isAppDown({ pointer, op, quarantine }: CutoverState, health: AppView['h
 function notInstalledCode({ state, authorityInput, options }: NodeSnapshot): Code | null {
   const { releases } = authorityInput.trustState
   const hasRelease = releases.some(({ body }) => body.channel === options.channel)
-  return hasRelease && state.pointer === null ? 'APP_DOWN' : null
+  // At another level the operator chooses when the app starts, and may still run it by other means.
+  return hasRelease && state.pointer === null && options.level === 'auto' ? 'APP_DOWN' : null
 }
 
 function rollbackView({ state, decision, authorityInput }: NodeSnapshot): RollbackView | null {

@@ -285,6 +285,15 @@ test('invalid operator commands are refused with a code', async (t) => {
   t.alike(emitted, [], 'no events after unsubscribing')
 })
 
+test('at level stage a first release that waits raises no alarm', async (t) => {
+  const harness = await openNode(t, network, { level: 'stage' })
+  await harness.node.attach()
+  await harness.deliver(network.first, first)
+  await harness.run(HOUR)
+  const { running: installed, state, worst } = await harness.node.status()
+  t.alike([installed, state, worst], [null, 'waiting', null])
+})
+
 test('at level stage a release waits for operator approval', async (t) => {
   const before = await running(t)
   await before.close()
