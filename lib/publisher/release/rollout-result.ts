@@ -86,6 +86,8 @@ export function rolloutVerdict(
   if (broken !== null) return broken
   if (result === null || (result === 'completed' && isUndecided(release, status)))
     return unresolvedVerdict(release, status, 'whileWaiting')
+  const crashes = result === 'completed' ? lostQuorum(release, status) : null
+  if (crashes !== null) return crashes
   const brief = `release ${releaseName(release)} ${result === 'failed' ? describeFailure(status, outcome) : `was ${result}`}`
   const isShown = equal(status.release.id, release.id)
   const summary = isShown && result !== 'announced' ? status.summary : brief
@@ -103,6 +105,16 @@ function describeFailure(status: Status, outcome: ObservedRollout['outcome']): s
   return failsTest && isFirstInstall(status)
     ? 'is installed, but fails verify.run'
     : 'failed to install'
+}
+
+/** The nodes keep such a release, because each of them has crashed too seldom to roll back. */
+function lostQuorum(release: KnownRelease, { nodeRows }: Status): RolloutVerdict | null {
+  const crashes = countedNodes(nodeRows)
+    .map(({ member, faults }) => (member ? faults?.lostQuorum : undefined))
+    .find((one) => one?.release === toZ32(release.id))
+  if (crashes === undefined) return null
+  const summary = `release ${releaseName(release)} is installed, but has crashed on ${crashes.members} members at once`
+  return { result: 'failed', code: 'HEALTH_FAILED', message: summary, summary, lacking: [] }
 }
 
 /** A rollback that a node's finding blocks goes no further by itself. */

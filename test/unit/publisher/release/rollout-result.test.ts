@@ -40,6 +40,16 @@ const stalled: Status = {
 const verdict = (fields: Partial<Status>) =>
   rolloutVerdict(release, { ...stalled, ...fields }, null)
 
+test('a completed release whose crashes have cost the quorum is no success', (t) => {
+  const resultAfter = ({ id }: typeof release, member: boolean) => {
+    const faults = { lostQuorum: { release: toZ32(id), members: 3 } }
+    const nodeRows = [makeRow('a', { release: toZ32(release.id), member, faults })]
+    return verdict({ state: 'completed', nodeRows })?.result
+  }
+  t.is(resultAfter(release, true), 'failed')
+  t.alike([resultAfter(older, true), resultAfter(release, false)], ['completed', 'completed'])
+})
+
 test('a stall is returned with its reason once it has lasted', (t) => {
   t.is(verdict({ stateAgeMs: 1_000 }), null)
   const { result, code, message = '', summary } = verdict({}) ?? {}
