@@ -32,38 +32,73 @@ async function open(chain?: ChainTerms, terms: Partial<HardHistory> = {}) {
   return { world, running, passUntil, faults }
 }
 
-test('a canary that stops signing after its pass keeps the others running, and gets the fix first', async (t) => {
-  const { world, running, passUntil, faults } = await open(quick)
-  await world.apply({ tag: 'release-stalling', ageMs: 100 * SECOND })
-  await world.pass(20 * MINUTE)
-  const stalled = running(2)
-  t.is(stalled.length, 1)
-  const listed = await faults()
-  t.alike(
-    listed.flatMap((one) => one.stalled?.name ?? []),
-    ['signed']
-  )
-  t.ok(listed.some(({ waiting }) => waiting?.members[0]?.state === 'stalled'))
-  t.absent(world.checker.releases[1]!.isHalted, 'it does not count against the release')
-  await world.apply({ tag: 'hotfix' })
-  await passUntil(() => running(3).length > 0, 2 * MINUTE)
-  t.ok(running(3)[0] === stalled[0])
-  await passUntil(() => running(3).length === 4, 6 * MINUTE)
-})
+test(
+  'a canary that stops signing after its pass keeps the others running, and gets the fix first',
+  { timeout },
+  async (t) => {
+    const { world, running, passUntil, faults } = await open(quick)
+    await world.apply({ tag: 'release-stalling', ageMs: 100 * SECOND })
+    await world.pass(20 * MINUTE)
+    const stalled = running(2)
+    t.is(stalled.length, 1)
+    const listed = await faults()
+    t.alike(
+      listed.flatMap((one) => one.stalled?.name ?? []),
+      ['signed']
+    )
+    t.ok(listed.some(({ waiting }) => waiting?.members[0]?.state === 'stalled'))
+    t.absent(world.checker.releases[1]!.isHalted, 'it does not count against the release')
+    await world.apply({ tag: 'hotfix' })
+    await passUntil(() => running(3).length > 0, 2 * MINUTE)
+    t.ok(running(3)[0] === stalled[0])
+    await passUntil(() => running(3).length === 4, 6 * MINUTE)
+  }
+)
 
-test('a member still counts as stalled after its reboot, and after an earlier stall', async (t) => {
-  const { world, running } = await open(quick)
-  await world.apply({ ...stall, pick: 0, forMs: 4 * MINUTE })
-  await world.pass(6 * MINUTE)
-  await world.apply({ ...stall, pick: 0 })
-  await world.apply({ tag: 'hold', pick: 0, forMs: 60 * MINUTE })
-  await world.pass(30 * SECOND)
-  await world.apply(release)
-  await world.pass(5 * MINUTE)
-  await world.apply({ tag: 'restart', isOrderly: true, downMs: 5 * SECOND, pick: 0, canary: false })
-  await world.pass(10 * MINUTE)
-  t.alike([running(2).length, world.checker.violation], [0, null])
-})
+test(
+  'a rollout does not complete while a member has stopped working on its release',
+  { timeout },
+  async (t) => {
+    const { world, running, passUntil } = await open(quick)
+    await world.apply(release)
+    await passUntil(() => running(2).length === 1)
+    const pick = world.online.indexOf(running(2)[0]!) / 4
+    await passUntil(() => running(2).length === 4)
+    await world.apply({ ...stall, pick, forMs: 10 * MINUTE })
+    const phases = async () => {
+      const statuses = await Promise.all(world.online.map(({ node }) => node!.status()))
+      return [...new Set(statuses.map(({ rollout }) => rollout?.phase))]
+    }
+    await world.pass(9 * MINUTE)
+    t.alike(await phases(), ['filling'], 'it neither completes nor is blocked by a finding')
+    await world.pass(3 * MINUTE)
+    t.alike([await phases(), world.checker.violation], [['completed'], null])
+  }
+)
+
+test(
+  'a member still counts as stalled after its reboot, and after an earlier stall',
+  { timeout },
+  async (t) => {
+    const { world, running } = await open(quick)
+    await world.apply({ ...stall, pick: 0, forMs: 4 * MINUTE })
+    await world.pass(6 * MINUTE)
+    await world.apply({ ...stall, pick: 0 })
+    await world.apply({ tag: 'hold', pick: 0, forMs: 60 * MINUTE })
+    await world.pass(30 * SECOND)
+    await world.apply(release)
+    await world.pass(5 * MINUTE)
+    await world.apply({
+      tag: 'restart',
+      isOrderly: true,
+      downMs: 5 * SECOND,
+      pick: 0,
+      canary: false
+    })
+    await world.pass(10 * MINUTE)
+    t.alike([running(2).length, world.checker.violation], [0, null])
+  }
+)
 
 test('a chain that has stopped altogether gets its fix', { timeout }, async (t) => {
   for (const gapMs of [0, 3 * MINUTE]) {
@@ -77,6 +112,22 @@ test('a chain that has stopped altogether gets its fix', { timeout }, async (t) 
     await t.execution(passUntil(() => running(2).length === 4, 8 * MINUTE))
   }
 })
+
+test(
+  'a stalled member takes a fix beside one that fails for lack of a quorum',
+  { timeout },
+  async (t) => {
+    const { world, running, passUntil } = await open(quick)
+    for (const pick of [0, 0.3, 0.6]) {
+      await world.apply({ ...stall, pick, isFixedByRelease: true })
+      await world.pass(2 * MINUTE)
+    }
+    await world.apply({ tag: 'break-app', pick: 0.9, forMs: 60 * MINUTE })
+    await world.pass(6 * MINUTE)
+    await world.apply({ tag: 'hotfix' })
+    await t.execution(passUntil(() => running(2).includes(world.online[0]!), 4 * MINUTE))
+  }
+)
 
 test('slow, irregular and keyless members upgrade, and none is listed', { timeout }, async (t) => {
   const chains: readonly ChainTerms[] = [
@@ -115,19 +166,23 @@ test('only crashes beyond the limit stay on the record of a release', { timeout 
   }
 })
 
-test('a hotfix is not blocked by members that fail as the version before it did', async (t) => {
-  const { world, running, passUntil, faults } = await open()
-  await world.apply({ tag: 'break-app', pick: 0, forMs: 60 * MINUTE, isFixedByRelease: true })
-  await world.pass(2 * MINUTE)
-  await world.apply({ tag: 'hotfix' })
-  await passUntil(() => running(2).length === 2)
-  memberApp(running(1)[0]!).break(1)
-  for (let step = 0; step < 24; step++) {
-    await world.pass(5 * SECOND)
-    t.absent((await faults()).some(({ canary }) => canary !== undefined))
+test(
+  'a hotfix is not blocked by members that fail as the version before it did',
+  { timeout },
+  async (t) => {
+    const { world, running, passUntil, faults } = await open()
+    await world.apply({ tag: 'break-app', pick: 0, forMs: 60 * MINUTE, isFixedByRelease: true })
+    await world.pass(2 * MINUTE)
+    await world.apply({ tag: 'hotfix' })
+    await passUntil(() => running(2).length === 2)
+    memberApp(running(1)[0]!).break(1)
+    for (let step = 0; step < 24; step++) {
+      await world.pass(5 * SECOND)
+      t.absent((await faults()).some(({ canary }) => canary !== undefined))
+    }
+    await passUntil(() => running(2).length === 4, 4 * MINUTE)
   }
-  await passUntil(() => running(2).length === 4, 4 * MINUTE)
-})
+)
 
 test(
   'a member that its release cuts off goes back only before its pass',

@@ -182,6 +182,10 @@ export class Cluster {
     )
     const counted = group.filter((other) => {
       if (this.signers?.isKnownToStall(other, server) === true) return true
+      // The stop of a member that does no work takes nothing from a chain that stands still.
+      const isFailing = other.process !== null && memberApp(other).downSinceMs !== -Infinity
+      if (isFailing && this.signers?.isStalled(server) === true && this.signers.standsStill)
+        return false
       const sinceMs = memberApp(other).downSinceMs ?? Infinity
       if (maxUnavailable !== null) return sinceMs <= network.nowMs - unknowableMs
       // The default does not count a member that is off, or on which neither version starts.

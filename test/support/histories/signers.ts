@@ -33,6 +33,7 @@ export class Signers {
   readonly #random: SeededRandom
   readonly #records = new Map<Server, Signatures>()
   readonly #idle = new Set<Server>()
+  #blockMs = 0
   #height = 2_000_000
 
   /** The chain stops if it needs a quorum, and more than `spare` members do not sign. */
@@ -59,6 +60,10 @@ export class Signers {
         scrape()
       }
     }
+  }
+
+  get standsStill(): boolean {
+    return this.#world.network.nowMs - this.#blockMs > 30 * SECOND
   }
 
   stall(server: Server, upTo: number): void {
@@ -112,6 +117,7 @@ export class Signers {
     for (const server of all) if (this.isStalled(server)) this.#idle.add(server)
     if (all.length === 0 || all.filter((one) => !works(one)).length > this.#spare) return
     this.#height++
+    this.#blockMs = nowMs
     const due = this.#terms.signsInTurn ? [all[this.#height % all.length]!] : all
     for (const server of due.filter(works)) {
       this.#idle.delete(server)

@@ -59,15 +59,21 @@ export interface OutageFacts {
   readonly nowMs: number
   readonly status: VersionHealth['status']
   readonly view: GroupView | null
+  /** Another member is healthy but does no work, which may have cost the quorum. */
+  readonly hasStalledMember?: boolean
 }
 
-export function observeOutage(before: Outage, { nowMs, status, view }: OutageFacts): Outage {
+export function observeOutage(
+  before: Outage,
+  { nowMs, status, view, hasStalledMember = false }: OutageFacts
+): Outage {
   const fails = isFailing(status)
   const own = extend(before.own, nowMs, { begins: fails, goesOn: status !== 'working' })
   const past = own === null ? noOutage : before
   if (view === null)
     return { ...noOutage, nowMs, own, wasShared: past.wasShared, wasDown: past.wasDown }
   const [healthy, silent] = [countMembers(view, 'healthy'), countMembers(view, 'silent')]
+  const areOthersWell = healthy === view.size && !hasStalledMember
   const isDown = view.size > 0 && isGroupDown(view, fails)
   // The first members to take a fix are restarting, and the others must still follow them.
   const unwell = view.size - healthy - silent + Number(status !== 'working')
@@ -75,9 +81,9 @@ export function observeOutage(before: Outage, { nowMs, status, view }: OutageFac
     nowMs,
     own,
     down: extend(before.down, nowMs, { begins: isDown, goesOn: 2 * unwell > view.size }),
-    aloneSinceMs: fails && healthy === view.size ? (before.aloneSinceMs ?? nowMs) : null,
+    aloneSinceMs: fails && areOthersWell ? (before.aloneSinceMs ?? nowMs) : null,
     answeredSinceMs: fails && silent === 0 ? (before.answeredSinceMs ?? nowMs) : null,
-    wasShared: past.wasShared || (fails && healthy < view.size),
+    wasShared: past.wasShared || (fails && !areOthersWell),
     wasDown: past.wasDown || (fails && isDown),
     hearsMajority: 2 * silent <= view.size
   }

@@ -12,7 +12,7 @@ export const progressTimes = {
   risingMs: 20 * SECOND,
   /** The shortest pause after which a member is `stalled`, is listed as a problem, and takes a fix first. */
   stalledMs: MINUTE,
-  /** Once no member has been `rising` for this long, the whole group has stopped, and none is `stalled`. */
+  /** A member whose own pause is this long no longer waits for a stalled one, unless another still works. */
   standstillMs: 5 * MINUTE
 } as const
 
@@ -83,6 +83,8 @@ export interface Work {
   readonly state: WorkState | null
   /** The reading that is late or stalled. */
   readonly overdue?: { readonly name: string; readonly forMs: number }
+  /** As far as this member can tell, the readings of all members have stopped. */
+  readonly isStandstill?: boolean
 }
 
 /** `othersRoseMs` is when another member last said that it is `rising`. */
@@ -94,19 +96,22 @@ export function judgeWork(
     .filter(([, { spentMs }]) => spentMs.length > 0)
     .map(([name, pace]) => ({ name, forMs: nowMs - (pace.roseMs ?? 0), lateMs: lateAfterMs(pace) }))
   if (readings.length === 0) return { state: null }
-  const late = readings.filter(({ forMs, lateMs }) => forMs >= lateMs)
+  const late = readings
+    .filter(({ forMs, lateMs }) => forMs >= lateMs)
+    .map(({ lateMs, ...one }) => ({
+      ...one,
+      limitMs: Math.max(progressTimes.stalledMs, 2 * lateMs)
+    }))
   const sinceOthersMs = nowMs - othersRoseMs
-  const stalled = late.find(({ forMs, lateMs }) => {
-    const limitMs = Math.max(progressTimes.stalledMs, 2 * lateMs)
-    const isOver = sinceOthersMs >= Math.max(progressTimes.standstillMs, limitMs)
-    return !isOver && forMs - sinceOthersMs >= limitMs
-  })
+  const stalled = late.find(({ forMs, limitMs }) => forMs - sinceOthersMs >= limitMs)
   const worst = stalled ?? late[0]
-  if (worst !== undefined)
-    return {
-      state: stalled ? 'stalled' : 'late',
-      overdue: { name: worst.name, forMs: worst.forMs }
-    }
+  if (worst !== undefined) {
+    const { name, forMs, limitMs } = worst
+    const isStandstill = stalled
+      ? sinceOthersMs >= limitMs
+      : forMs >= Math.max(progressTimes.standstillMs, limitMs)
+    return { state: stalled ? 'stalled' : 'late', overdue: { name, forMs }, isStandstill }
+  }
   const isRising = readings.some(({ forMs }) => forMs < progressTimes.risingMs)
   return { state: isRising ? 'rising' : 'steady' }
 }
@@ -126,6 +131,9 @@ export function doesNoWork(
   states: readonly (WorkState | null | undefined)[]
 ): boolean {
   if (own === 'stalled') return false
-  const isAnyWorking = states.some((state) => state === 'rising' || state === 'steady')
-  return other === 'stalled' || (other === 'late' && isAnyWorking)
+  return other === 'stalled' || (other === 'late' && isAnyWorking(states))
+}
+
+export function isAnyWorking(states: readonly (WorkState | null | undefined)[]): boolean {
+  return states.some((state) => state === 'rising' || state === 'steady')
 }

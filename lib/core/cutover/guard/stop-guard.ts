@@ -6,7 +6,7 @@ import { defaultLimit, hasDefaultLimit, hasRoom } from './group-count.ts'
 import { isGroupDown, viewGroup } from './group-view.ts'
 import type { Answer, Inquiry } from './inquiry.ts'
 import type { StopRule } from './outage.ts'
-import { doesNoWork } from './progress.ts'
+import { doesNoWork, isAnyWorking } from './progress.ts'
 
 export const guardTimes = {
   /** A member can fail just after it has answered, so an answer permits a stop only this long. */
@@ -28,6 +28,10 @@ export interface StopFacts {
   readonly nowMs: number
   readonly app: AppState
   readonly work?: WorkState | null
+  /** This member's readings have long stopped, and it has seen no other member's rise. */
+  readonly isStandstill?: boolean
+  /** Half or more of the members have failed for longer than a failover takes. */
+  readonly isOutage?: boolean
   /** Null for the default, which limits only Upswell's own stops. */
   readonly maxUnavailable: number | null
   /** The keys of the group's other members, in hex. Null if the node cannot know them. */
@@ -120,10 +124,14 @@ function waitForLimit(facts: StopFacts, others: readonly string[], limit: number
     return isHealthy && !isSilent(facts, key) ? (answer.work ?? null) : null
   }
   const states = [work, ...others.map(workOf)]
-  const idle = others.filter((key) => doesNoWork(workOf(key), work, states))
+  const hasStopped = facts.isStandstill === true && !isAnyWorking(states)
+  const idle = hasStopped ? [] : others.filter((key) => doesNoWork(workOf(key), work, states))
+  // Failing members may need this one's fix to recover. A mere pause is no proof, since the cluster may be idle.
+  const isUseless = work === 'stalled' ? hasStopped : work === 'late' && facts.isOutage === true
   const missing = others.filter((key) => {
     const answer = inquiry.answers.get(key)
-    return answer?.state !== 'available' || !isCurrent(facts, answer) || idle.includes(key)
+    const agrees = answer?.state === 'available' || (answer?.state === 'down' && isUseless)
+    return answer === undefined || !agrees || !isCurrent(facts, answer) || idle.includes(key)
   })
   if (hasRoom(missing.length, limit))
     return nowMs < inquiry.sinceMs + guardTimes.gatherMs ? { cause: 'asking', members: [] } : null

@@ -10,7 +10,8 @@ import {
   affectedMembers
 } from '../../../core/cutover/guard/group-harm.ts'
 import { countMembers, type GroupView } from '../../../core/cutover/guard/group-view.ts'
-import { idleRank } from '../../../core/cutover/guard/progress.ts'
+import { doesNoWork, idleRank } from '../../../core/cutover/guard/progress.ts'
+import type { WorkState } from '../../../core/records/frames/group.ts'
 import * as json from '../../../core/records/json-format.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { awaitedMembersMax } from '../../../core/records/status-report.ts'
@@ -43,6 +44,8 @@ interface CanaryWatchDeps {
   readonly events: Pick<EventPublisher, 'publish'>
   readonly state: () => CutoverState
   readonly watchGroup: () => GroupView | null
+  /** That of another member, or of this one for null. */
+  readonly workOf: (key: string | null) => WorkState | null
   readonly isSettling: () => boolean
   /** Whether this node's own app fails, does no work or has lately crashed. */
   readonly isInTrouble: () => boolean
@@ -55,6 +58,8 @@ export class CanaryWatch {
   readonly #deps: CanaryWatchDeps
   #before: json.Infer<typeof noteFormat> | null
   #downtimes: Downtimes = new Map()
+  /** The members that have stopped working on this canary's release, and have yet to resume. */
+  #idle: readonly string[] = []
   #verdict: CanaryVerdict | undefined
   #blockedSinceMs: number | null = null
   #missedUntilMs = -Infinity
@@ -88,7 +93,7 @@ export class CanaryWatch {
 
   /** Call it before the app stops for an upgrade. Must run on the queue. */
   async begin(release: string, permit: Inquiry | null): Promise<void> {
-    const { services, isFix, isInTrouble, hasCrashed } = this.#deps
+    const { isFix, isInTrouble, hasCrashed } = this.#deps
     const answers = [...(permit?.answers ?? [])].filter(([, { state }]) => state !== 'elsewhere')
     const troubled = answers.filter(
       ([key, { state, work }]) => state === 'down' || idleRank(work) > 0 || hasCrashed(key)
@@ -99,12 +104,10 @@ export class CanaryWatch {
       )
       .map(([key]) => key)
     // The first member with a fix has shown whether it harms the others.
-    const hex = toHex(fromZ32(release))
-    const isFirst = !answers.some(([key]) =>
-      hex.startsWith(services.pool.presence.get(key)?.running ?? '-')
-    )
+    const isFirst = !answers.some(([key]) => this.runs(key, release))
     const excusesFailures = isFix(release) && (troubled.length > 0 || isInTrouble() || !isFirst)
     this.#before = { release, members, excusesFailures }
+    this.#idle = []
     await this.#deps.services.deployer.note(noteKey, json.stringify(noteFormat, this.#before))
   }
 
@@ -118,10 +121,27 @@ export class CanaryWatch {
     const isWatched = isJudged || (isInstalled && (isRising || this.missesMember))
     const view = isWatched ? this.#watch(before.members, isJudged || isRising) : null
     const said = this.#describe()
-    if (isJudged) this.#judge(view && before.excusesFailures ? silentMembers(view) : view)
+    if (isJudged)
+      this.#judge(view && before.excusesFailures ? silentMembers(view) : view, before.release)
     else [this.#downtimes, this.#verdict, this.#blockedSinceMs] = [new Map(), undefined, null]
     const text = this.#describe()
     if (text !== said) events.publish('canary-group', { text })
+  }
+
+  /** Whether another member runs the release. */
+  runs(key: string, release: string): boolean {
+    const running = this.#deps.services.pool.presence.get(key)?.running
+    return running !== undefined && toHex(fromZ32(release)).startsWith(running)
+  }
+
+  /** A member stays idle when the others stop too, since they may do so because of it. */
+  #idleMembers(members: readonly string[], release: string): readonly string[] {
+    const { workOf } = this.#deps
+    const states = [null, ...members].map((key) => workOf(key))
+    const isIdle = (key: string): boolean =>
+      doesNoWork(workOf(key), null, states) ||
+      (this.#idle.includes(key) && idleRank(workOf(key)) > 0)
+    return members.filter((key) => this.runs(key, release) && isIdle(key))
   }
 
   #describe(): string {
@@ -150,11 +170,13 @@ export class CanaryWatch {
     return view
   }
 
-  #judge(view: GroupView | null): void {
+  #judge(view: GroupView | null, release: string): void {
     const nowMs = this.#deps.ports.clock.steadyMs()
     if (view !== null) this.#downtimes = trackDowntimes(this.#downtimes, view, nowMs)
-    // The harm that the canary does may begin only once it has rejoined.
-    this.#verdict = judgeGroup(this.#deps.isSettling() ? null : view, this.#downtimes)
+    if (view !== null) this.#idle = this.#idleMembers([...view.keys()], release)
+    // The harm that the canary does may begin only once it has rejoined. An idle member only delays the pass.
+    const isTooEarly = this.#deps.isSettling() || this.#idle.length > 0
+    this.#verdict = judgeGroup(isTooEarly ? null : view, this.#downtimes)
     this.#blockedSinceMs ??= lastingDowntimes(this.#downtimes)[0]?.firstMs ?? null
   }
 }

@@ -4,6 +4,7 @@ import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { countMembers, viewGroup, type GroupView } from '../../../core/cutover/guard/group-view.ts'
 import { guardTimes } from '../../../core/cutover/guard/stop-guard.ts'
+import type { WorkState } from '../../../core/records/frames/group.ts'
 import type { GroupInquirer } from './group-inquirer.ts'
 import type { StopLimit } from './group-port.ts'
 import type { Roster } from './roster.ts'
@@ -42,6 +43,16 @@ export class GroupWatch {
     const view = viewGroup(others, inquiry, nowMs - silentRounds * roundMs(others))
     const waitMs = countMembers(view, 'silent') > 0 ? guardTimes.silentMs : guardTimes.gatherMs
     return nowMs < inquiry.sinceMs + waitMs ? null : view
+  }
+
+  /** What the member's last answer says about its work. */
+  workOf(key: string): WorkState | null {
+    return this.#deps.inquirer.inquiry?.answers.get(key)?.work ?? null
+  }
+
+  /** The members that have said that they are stalled. */
+  get stalled(): readonly string[] {
+    return this.#deps.inquirer.others().filter((key) => this.workOf(key) === 'stalled')
   }
 
   renew(limit: StopLimit): void {

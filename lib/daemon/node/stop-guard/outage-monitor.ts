@@ -46,6 +46,9 @@ interface OutageMonitorDeps {
   readonly wasDelayedByHook: (release: string) => boolean
   readonly missesMember: () => boolean
   readonly sharesCrash: () => boolean
+  /** Whether one of this member's readings is overdue, and whether another member is stalled. */
+  readonly isOverdue: () => boolean
+  readonly hasStalledMember: () => boolean
   readonly hasFailedProbe: () => boolean
 }
 
@@ -113,12 +116,14 @@ export class OutageMonitor {
       isUnready ||
       isFailing(status) ||
       isWaiting ||
+      (state.op !== null && this.#deps.isOverdue()) ||
       this.outage.own !== null ||
       causes.isUndoPending(state)
     const view = this.#deps.view(isNeeded)
     this.outage = observeOutage(this.outage, {
       nowMs,
       view,
+      hasStalledMember: this.#deps.hasStalledMember(),
       status: isUnready ? 'unready' : status
     })
     return view

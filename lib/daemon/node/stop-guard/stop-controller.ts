@@ -150,6 +150,8 @@ export class StopController {
       view: (isNeeded) => (isNeeded ? this.watchGroup() : this.#watch.view),
       hasFailedProbe: () => port.hasFailedProbe(),
       missesMember: () => this.canary.missesMember,
+      isOverdue: () => idleRank(this.work.state) > 0,
+      hasStalledMember: () => this.#watch.stalled.length > 0,
       sharesCrash: () => this.work.crashes.shared,
       wasDelayedByHook: (release) => this.#hook.hasHeld(release),
       hasHook: () => port.hook?.isAskedWhileFailing === true
@@ -164,6 +166,7 @@ export class StopController {
     this.canary = new CanaryWatch({
       ...deps,
       hasCrashed: (key) => port.hasCrashed?.(fromHex(key)) === true,
+      workOf: (key) => (key === null ? this.work.state : this.#watch.workOf(key)),
       isFix: (release) => this.#causes.isFix(release),
       isInTrouble: () => this.#fails || this.work.crashes.own || idleRank(this.work.state) > 0,
       watchGroup: () => this.watchGroup(),
@@ -321,14 +324,15 @@ export class StopController {
   get facts(): Partial<NodeFacts> {
     const isAwaited = this.#deps.ports.clock.steadyMs() < this.#awaitedUntilMs
     const isGroupBlocked = isAwaited || this.isBlocked
-    const { facts } = this.#monitor
+    const [{ facts }, { state: work, isStandstill }] = [this.#monitor, this.work]
     return {
       isGroupBlocked,
       hasGroup: this.#limit !== null,
       canaryVerdict: this.canary.verdict,
       healthyForMs: this.#health.read(),
       ...facts,
-      ...(this.work.state === 'stalled' && { blocksGroup: isAwaited }),
+      ...(work === 'late' && { blocksGroup: facts.isGroupDown === true }),
+      ...(work === 'stalled' && { blocksGroup: isAwaited || isStandstill }),
       ...(this.#fails && { blocksGroup: isAwaited || facts.isGroupDown === true }),
       ...this.#stopWait()
     }
@@ -447,6 +451,8 @@ export class StopController {
       nowMs: this.#deps.ports.clock.steadyMs(),
       app: appState(this.#deps.state()),
       work: this.work.state,
+      isStandstill: this.work.isStandstill,
+      isOutage: this.#monitor.facts.isGroupDown === true,
       maxUnavailable: limit?.maxUnavailable ?? null,
       others: isUnknown ? null : this.#inquirer.others(),
       inquiry,
@@ -458,8 +464,12 @@ export class StopController {
   }
 
   #ruleFor({ cause, limit }: Pick<Want, 'cause' | 'limit'>): StopRule {
-    const app = mainProcessState(this.#deps.state())
-    return stopRule(cause, app, limit === null ? null : this.#monitor.outage)
+    const state = this.#deps.state()
+    const incoming = state.op?.release === state.pointer?.release ? undefined : state.op?.release
+    // A release on which another member has stalled is no fix for this one.
+    const isSuspect = (key: string): boolean => !!incoming && this.canary.runs(key, incoming)
+    if (cause === 'change' && this.#watch.stalled.some(isSuspect)) return 'limit'
+    return stopRule(cause, mainProcessState(state), limit === null ? null : this.#monitor.outage)
   }
 
   #ask(): void {

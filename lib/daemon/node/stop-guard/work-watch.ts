@@ -99,6 +99,10 @@ export class WorkWatch {
     return this.#hasCrashed ? 'crashed' : this.#work.state
   }
 
+  get isStandstill(): boolean {
+    return this.#work.isStandstill === true
+  }
+
   usualGapOf(name: string): number {
     return usualGapMs(this.#paces.get(name) ?? noPace)
   }
