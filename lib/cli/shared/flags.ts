@@ -2,7 +2,7 @@
 import { parseArgs, type ParseArgsConfig } from 'node:util'
 import { assert } from '../../core/base/assert.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import { suggest } from '../../core/base/format-text.ts'
+import { suggest } from '../../core/base/suggest.ts'
 import { parseCount, parseDuration, parseShare } from '../../core/base/quantities.ts'
 import { COMMON_FLAGS, splitAtTerminator, type FlagTable } from './flag-spec.ts'
 

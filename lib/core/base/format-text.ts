@@ -1,8 +1,4 @@
-/**
- * Text for messages: escaping, tables, plurals, suggestions for misspelled names, and
- * commands that can be pasted into a shell.
- */
-import { closest, distance } from 'fastest-levenshtein'
+/** Text for messages: escaping, tables, plurals, and commands that can be pasted into a shell. */
 import { fromText, toText } from './bytes.ts'
 
 const MAX_TEXT_BYTES = 4_096
@@ -58,14 +54,6 @@ export function messageWithErrno(failure: {
   const { message, errno } = failure
   // oxlint-disable-next-line messages/no-matching -- It looks for the system's code.
   return errno === null || message.includes(errno) ? message : `${message} (${errno})`
-}
-
-const editsMax = 2
-
-/** Returns the closest of `known` within two edits of `word`, or null. Ties go to the first. */
-export function suggest(word: string, known: readonly string[]): string | null {
-  const near = known.filter((candidate) => distance(word, candidate) <= editsMax)
-  return near.length === 0 ? null : closest(word, near)
 }
 
 /** Standard input is the only descriptor that `npx` and `npm run` pass on. */

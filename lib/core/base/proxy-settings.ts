@@ -1,7 +1,7 @@
 /** Reads the variables that name proxies and certificate authorities, as curl does. */
 import ipaddr from 'ipaddr.js'
 import { OtaError } from './errors.ts'
-import { isLoopback } from './addresses.ts'
+import { isLoopback } from './loopback.ts'
 import { parseProxyUrl } from './url-login.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>

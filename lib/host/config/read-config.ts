@@ -9,7 +9,7 @@ import {
   textProblem
 } from '../../core/base/command-limits.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import { suggest } from '../../core/base/format-text.ts'
+import { suggest } from '../../core/base/suggest.ts'
 import { commandBytesMax, environmentBytesMax, localVariablesMax } from '../../core/base/limits.ts'
 import { formatSize } from '../../core/base/units.ts'
 import { showHidden } from '../../core/base/user-text.ts'

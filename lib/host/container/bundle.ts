@@ -9,7 +9,7 @@ import {
   hostAddress,
   nameServerAddress,
   hostNames
-} from '../../core/base/addresses.ts'
+} from '../../core/base/container-addresses.ts'
 import { readLimit } from '../system/proc.ts'
 import { findInRoot, readInRoot, resolveUser } from './image-root.ts'
 import {

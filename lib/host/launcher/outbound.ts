@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { gatewayLinks, outboundSubnet } from '../../core/base/addresses.ts'
+import { gatewayLinks, outboundSubnet } from '../../core/base/container-addresses.ts'
 import { noop } from '../../core/base/noop.ts'
 import { findProgram, systemPath } from '../sandbox/jail/system-mounts.ts'
 import { readChildren } from '../system/proc.ts'

@@ -8,7 +8,7 @@ import {
   nameServerAddress,
   outboundSubnet,
   proxyAddress
-} from '../../../core/base/addresses.ts'
+} from '../../../core/base/container-addresses.ts'
 import { noop } from '../../../core/base/noop.ts'
 import type { Isolation } from '../../../core/records/image/isolation.ts'
 import { systemPath } from '../../sandbox/jail/system-mounts.ts'

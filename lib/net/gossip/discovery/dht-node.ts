@@ -8,7 +8,7 @@ import HyperDHT, {
   type QueryOptions
 } from 'hyperdht'
 import type { Connection } from 'hyperswarm'
-import { proxyAddress } from '../../../core/base/addresses.ts'
+import { proxyAddress } from '../../../core/base/container-addresses.ts'
 import { copy, equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { noop } from '../../../core/base/noop.ts'
 import type { Clock } from '../../../core/base/ports.ts'

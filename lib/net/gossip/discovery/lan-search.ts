@@ -8,7 +8,7 @@ import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { GossipContext } from '../context.ts'
 import { TimerGroup } from '../timer-group.ts'
 import { localSubnets } from './local-addresses.ts'
-import { isLoopback } from '../../../core/base/addresses.ts'
+import { isLoopback } from '../../../core/base/loopback.ts'
 import type { HostPort, StaticPeer } from './peer-address.ts'
 import { discoveryTopic } from './topic-shards.ts'
 

@@ -1,6 +1,6 @@
 /** Tells which of a machine's own addresses other machines can use. */
 import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os'
-import { isLoopback } from '../../../core/base/addresses.ts'
+import { isLoopback } from '../../../core/base/loopback.ts'
 
 /**
  * Whether an IPv4 address is the first of a private subnet. The bridges of Docker, Podman and

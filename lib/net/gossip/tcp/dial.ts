@@ -1,7 +1,7 @@
 /** Opens the TCP connection to a peer. Loaded on the first dial. */
 import type { Socket } from 'node:net'
 import { OtaError } from '../../../core/base/errors.ts'
-import { isLoopback } from '../../../core/base/addresses.ts'
+import { isLoopback } from '../../../core/base/loopback.ts'
 import {
   ignoredProxyNote,
   proxyFor,

@@ -6,7 +6,7 @@ import {
   tcpHandshakesMax,
   tcpIncompleteBytesMax
 } from '../../../core/base/limits.ts'
-import { isLoopback } from '../../../core/base/addresses.ts'
+import { isLoopback } from '../../../core/base/loopback.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { KeyPair } from '../../../core/trust/keys.ts'
 import type { ConnectionManager } from '../connection-manager.ts'

@@ -12,7 +12,7 @@ import {
   hostAddress,
   nameServerAddress,
   proxyAddress
-} from '../../../../lib/core/base/addresses.ts'
+} from '../../../../lib/core/base/container-addresses.ts'
 import { DirectDialDht } from '../../../../lib/net/gossip/discovery/dht-node.ts'
 import { NetworkNamespace } from '../../../../lib/host/launcher/process/network.ts'
 import { encodeDnsAnswer, parseDnsQuery } from '../../../../lib/host/sandbox/egress/resolver.ts'

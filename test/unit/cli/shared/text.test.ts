@@ -3,12 +3,8 @@ import test from 'brittle'
 import type { Bytes } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { formatSize } from '../../../../lib/core/base/units.ts'
-import {
-  escapeText,
-  formatTable,
-  pluralize,
-  suggest
-} from '../../../../lib/core/base/format-text.ts'
+import { escapeText, formatTable, pluralize } from '../../../../lib/core/base/format-text.ts'
+import { suggest } from '../../../../lib/core/base/suggest.ts'
 import { findByIdPrefix, toZ32 } from '../../../../lib/core/trust/z32.ts'
 import {
   formatDuration,

@@ -13,7 +13,7 @@ import type { ProcessSpec, RunSpec } from '../../spec/runspec-format.ts'
 import { mergeRunSpec, type Candidate, type LocalApp, readSignedFile } from '../../spec/runspec.ts'
 import type { OtaJson } from '../../../../core/records/ota-json/types.ts'
 import type { Isolation } from '../../../../core/records/image/isolation.ts'
-import { hostNames } from '../../../../core/base/addresses.ts'
+import { hostNames } from '../../../../core/base/container-addresses.ts'
 
 export const runnerName = 'container'
 

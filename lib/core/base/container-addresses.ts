@@ -1,12 +1,4 @@
-/** Special IP addresses: this machine's loopback, and those that a container with its own network sees. */
-import ipaddr from 'ipaddr.js'
-
-/** Whether a host name or IP address, without brackets, means this machine's loopback interface. */
-export function isLoopback(host: string): boolean {
-  return (
-    host === 'localhost' || (ipaddr.isValid(host) && ipaddr.process(host).range() === 'loopback')
-  )
-}
+/** The addresses that a container with a network of its own sees. Only /32 routes reach the host. */
 
 /** The subnet of slirp4netns, which fixes the last part of the two addresses below. */
 export const outboundSubnet = '10.213.236.0/25'
