@@ -1,5 +1,5 @@
 /** The part of the table of blame for what the canary analysis measures or guesses. */
-import type { Fault, Row } from './blame.ts'
+import type { FaultRow } from './blame.ts'
 
 /**
  * Facts that the canary analysis measures. `refusals` are 4xx or empty responses on a route that
@@ -33,7 +33,7 @@ export type BlameSignal =
   | 'cut-off'
   | (typeof blockingSignals)[number]
 
-/** `analysisFacts` in `rollout/analysis/blame.ts` computes them. */
+/** `blameFor` in `rollout/analysis/blame.ts` computes them. */
 export interface AnalysisFacts {
   /** The check that has found something. */
   readonly signal: BlameSignal
@@ -70,12 +70,7 @@ export interface AnalysisFacts {
   readonly isWaived: boolean
 }
 
-export interface AnalysisRow extends Row<
-  AnalysisFacts,
-  'test-previous' | 'ask' | 'wait' | 'continue'
-> {
-  readonly fault: Fault
-}
+export type AnalysisRow = FaultRow<AnalysisFacts, 'test-previous' | 'ask' | 'wait' | 'continue'>
 
 export const untestableRow = 'finding-without-rollback'
 

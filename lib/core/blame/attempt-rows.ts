@@ -1,6 +1,6 @@
 /** The part of the table of blame for a node that has gone back, whatever the symptom was. */
 import { guessedSignals, measuredSignals, type BlameSignal } from './analysis-rows.ts'
-import type { Fault, Row } from './blame.ts'
+import type { FaultRow } from './blame.ts'
 
 /** `judgeAttempt` in `attempts.ts` completes them. */
 export interface AttemptFacts {
@@ -45,11 +45,10 @@ export interface AttemptFacts {
   readonly isWaived: boolean
 }
 
-export interface AttemptRow extends Row<
+export interface AttemptRow extends FaultRow<
   AttemptFacts,
   'roll-back' | 'retry' | 'new-baseline' | 'new-readings' | 'wait'
 > {
-  readonly fault: Fault
   /**
    * Usually an attempt counts, a working old version confirms its failure, and a failing one takes
    * all confirmations back. `one-back`: it takes back only one, even if none is left.

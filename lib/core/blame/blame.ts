@@ -21,6 +21,8 @@ export interface Row<Facts, Action extends string> extends Decision<Action> {
   readonly when: { readonly [Fact in keyof Facts]?: Facts[Fact] | readonly Facts[Fact][] }
 }
 
+export type FaultRow<Facts, Action extends string> = Row<Facts, Action> & { readonly fault: Fault }
+
 /** The first row that matches decides. The last row has no conditions. A missing fact is false. */
 export function findRow<Facts, Answer>(
   rows: readonly (Answer & Pick<Row<Facts, string>, 'when'>)[],

@@ -1,5 +1,5 @@
 /** The part of the table of blame for a machine that keeps going down. */
-import type { Fault, Row } from './blame.ts'
+import type { FaultRow } from './blame.ts'
 
 /** `cutover/edges/unclean-stops.ts` computes them. */
 export interface MachineFacts {
@@ -10,9 +10,7 @@ export interface MachineFacts {
   readonly oldVersion: 'untested' | 'untestable' | 'in-outage'
 }
 
-interface MachineRow extends Row<MachineFacts, 'test-previous' | 'wait'> {
-  readonly fault: Fault
-}
+type MachineRow = FaultRow<MachineFacts, 'test-previous' | 'wait'>
 
 export const machineRows: readonly MachineRow[] = [
   {

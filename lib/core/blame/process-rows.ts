@@ -1,5 +1,5 @@
 /** The part of the table of blame for exits, crash loops and failed probes. */
-import type { Fault, Row } from './blame.ts'
+import type { FaultRow } from './blame.ts'
 
 /** `processFacts` in `cutover/failure-blame.ts` computes them. */
 export interface ProcessFacts {
@@ -57,11 +57,10 @@ export interface ProcessFacts {
   readonly canRollBack: boolean
 }
 
-export interface ProcessRow extends Row<
+export interface ProcessRow extends FaultRow<
   ProcessFacts,
   'roll-back' | 'test-previous' | 'retry' | 'wait'
 > {
-  readonly fault: Fault
   /** In a trial, the node holds the failure, and asks the table again as its group answers. */
   readonly isHeld?: true
   /** After a trial, the answer stands for as long as the failure lasts. */

@@ -2,7 +2,7 @@
  * The part of the table of blame for a symptom that several members have. One of them tests the old
  * version and one makes the second attempt, so that an outage restarts one node, and users meet a fault once more.
  */
-import type { Fault, Row } from './blame.ts'
+import type { FaultRow } from './blame.ts'
 
 /** `lib/core/rollout/analysis/turns.ts` computes them. */
 export interface TurnFacts {
@@ -31,9 +31,7 @@ export interface TurnFacts {
   readonly isOverdue: boolean
 }
 
-export interface TurnRow extends Row<TurnFacts, 'test-previous' | 'retry' | 'roll-back' | 'wait'> {
-  readonly fault: Fault
-}
+export type TurnRow = FaultRow<TurnFacts, 'test-previous' | 'retry' | 'roll-back' | 'wait'>
 
 /** The only wait for a test in which no other member comes first. */
 export const choosingRow = 'chooses-tester'

@@ -171,10 +171,15 @@ export function variant<T extends Record<K, string>, K extends keyof T>(
 }
 
 /** The formats of an object's fields, by their stored names. */
-type Shape = Readonly<Record<string, Pick<Format<unknown>, 'schema'>>>
+type Shape = Readonly<Record<string, Pick<Format<unknown>, 'schema'> & { readonly name?: string }>>
 type OptionalKeys<S> = { [K in keyof S]: undefined extends Infer<S[K]> ? K : never }[keyof S]
 type Struct<S> = { readonly [K in keyof Omit<S, OptionalKeys<S>>]: Infer<S[K]> } & {
   readonly [K in OptionalKeys<S>]?: Exclude<Infer<S[K]>, undefined>
+}
+
+/** A field of a `struct` whose stored name differs from that of its property. */
+export function storedAs<T>(name: string, format: Format<T>): Format<T> {
+  return Object.assign({ name }, format)
 }
 
 /** Like `object`, for a type that is inferred. Its properties are stored names and cannot change. */
@@ -182,7 +187,7 @@ export function struct<S extends Shape>(
   shape: S,
   header: Readonly<Record<string, string | number>> = {}
 ): Format<Struct<S>> {
-  const fields = Object.entries(shape).map(([name, format]) => [name, [name, format]])
+  const fields = Object.entries(shape).map(([key, one]) => [key, [one.name ?? key, one]])
   return object(Object.fromEntries(fields) as Fields<Struct<S>>, header)
 }
 

@@ -1,25 +1,20 @@
 /** The state of one node's canary analysis of one release. */
-import { isLastAttempt, type Attempts } from '../../blame/attempts.ts'
+import { isLastAttempt } from '../../blame/attempts.ts'
 import { hasShownWork } from './checks/declared/checks.ts'
 import { emptySample, sampleFormat, type Sample } from './sample.ts'
-import type { AnalysisState, Coverage } from './types.ts'
-import { isSameFinding, type Finding } from './finding.ts'
+import { analysisStates, type AnalysisState, type Coverage } from './types.ts'
+import { isSameFinding, findingFormat, type Finding } from './finding.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import * as json from '../../records/json-format.ts'
 
 /** What other nodes had reported about the release when an attempt began. */
-export interface Precedent {
-  /** No node had passed it on real traffic. */
-  readonly isFirstStage: boolean
-  /** No node had succeeded, even without traffic. */
-  readonly isFirstNode: boolean
-}
+export type Precedent = Pick<Analysis, 'isFirstStage' | 'isFirstNode'>
 
 export const noPrecedent: Precedent = { isFirstStage: true, isFirstNode: true }
 
-const tallyFormat = json.struct({ failed: json.number, requests: json.number })
+const countFormat = json.struct({ failed: json.number, requests: json.number })
 
-export const questionFormat = json.struct({
+const questionFormat = json.struct({
   text: json.string,
   /** False for a fact on a node that cannot roll back. */
   isGuess: json.boolean,
@@ -31,7 +26,7 @@ export const questionFormat = json.struct({
 /** A finding that blocks the rollout until it ends or the signers answer. */
 export type BlockingFinding = json.Infer<typeof questionFormat>
 
-export const replacedFormat = json.struct({
+const replacedFormat = json.struct({
   /** What it did just before the switch. */
   before: sampleFormat,
   isProven: json.boolean,
@@ -40,73 +35,93 @@ export const replacedFormat = json.struct({
   /** The baseline once the incident has ended. */
   usual: sampleFormat,
   /** The release's own recent requests, and the latest of them while those fail far less. */
-  since: tallyFormat,
-  drop: tallyFormat
+  since: countFormat,
+  drop: countFormat
 })
 
 /** The version that a release has replaced, if that was in an incident or unproven. */
 export type ReplacedVersion = json.Infer<typeof replacedFormat>
 
-/** The regression that an attempt has to confirm or rule out. */
-export interface EarlierRegression {
-  readonly finding: Finding
-  readonly route: string | null
+const regressionFormat = json.struct({
+  finding: json.storedAs('signal', findingFormat),
+  route: json.nullable(json.string),
   /** The age of that attempt when it regressed, and when its failure began if that was gross. */
-  readonly ageMs: number
-  readonly onsetMs: number | null
+  ageMs: json.withDefault(json.number, 0),
+  onsetMs: json.orNull(json.number),
   /** Whether most of its errors were on routes that the old version serves. */
-  readonly wasOnOldRoutes: boolean
-}
+  wasOnOldRoutes: json.withDefault(json.boolean, true)
+})
+
+/** The regression that an attempt has to confirm or rule out. */
+export type EarlierRegression = json.Infer<typeof regressionFormat>
 
 /** Each check declares its own fields here, from its own file. */
 // oxlint-disable-next-line typescript/no-empty-object-type
 export interface CheckStates {}
 
-/** The fields that all checks share. `CheckStates` adds those that one of them owns. */
-export interface Analysis extends Precedent, Attempts, CheckStates {
-  readonly state: AnalysisState
-  readonly method: 'baseline' | 'split'
+const coverageFormat = json.struct({
+  metrics: json.boolean,
+  output: json.boolean,
+  busy: json.array(json.string),
+  silent: json.array(json.string)
+})
+
+export const noCoverage: Coverage = { metrics: false, output: false, busy: [], silent: [] }
+
+export const sharedFormat = json.struct({
+  state: json.oneOf(...analysisStates),
+  method: json.oneOf('baseline', 'split'),
+  attempt: json.count,
+  uncountedAttempts: json.withDefault(json.count, 0),
+  confirmations: json.count,
+  /** No node had passed it on real traffic. */
+  isFirstStage: json.withDefault(json.boolean, true),
+  /** No node had succeeded, even without traffic. */
+  isFirstNode: json.withDefault(json.boolean, true),
   /** The observed time in this state. Clock changes and daemon downtime do not count. */
-  readonly elapsedMs: number
+  elapsedMs: json.number,
   /** The observed time for which the release has served in this attempt, until it regressed. */
-  readonly ageMs: number
+  ageMs: json.withDefault(json.number, 0),
   /** For how long a finding has waited for this node's turn to test the old version; else null. */
-  readonly waitedMs: number | null
+  waitedMs: json.orNull(json.number),
   /** The `elapsedMs` at which the warm-up ended; null until then. */
-  readonly warmedUpMs: number | null
+  warmedUpMs: json.orNull(json.number),
   /**
    * A regression that outlasted the longest warm-up and ended with the rollback. A slow
    * start does not explain it, so the next attempt only has to rule out a coincidence.
    */
-  readonly lastingFinding: Finding | null
-  readonly repeats: EarlierRegression | null
+  lastingFinding: json.storedAs('lastingSignal', json.orNull(findingFormat)),
+  repeats: json.orNull(regressionFormat),
   /** The respects in which the old version was already worse than usual before the release began. */
-  readonly earlierFaults: readonly Finding[]
+  earlierFaults: json.withDefault(json.array(findingFormat), []),
   /** How much longer a version that has its result is watched for a late regression. */
-  readonly watchMs: number
+  watchMs: json.withDefault(json.number, 0),
   /** Windows with data: of this attempt or watch, and after a regression of `recent`. */
-  readonly windows: number
+  windows: json.count,
   /** The last proven version before the upgrade. */
-  readonly baseline: Sample
-  readonly replaced?: ReplacedVersion | undefined
+  baseline: sampleFormat,
+  replaced: json.optional(replacedFormat),
   /** The old version during a split or since the rollback. */
-  readonly control: Sample
+  control: sampleFormat,
   /** The new version in this attempt, or during its late regression. */
-  readonly canary: Sample
+  canary: sampleFormat,
   /** The serving version in the current recovery check, or in the watch since it looked worse. */
-  readonly recent: Sample
+  recent: sampleFormat,
   /** The e-value of each signal. Those near zero are left out. */
-  readonly evidence: ReadonlyMap<string, number>
+  evidence: json.map(json.number),
   /** What has regressed, and on which route. */
-  readonly finding: Finding | null
-  readonly route: string | null
-  readonly question: BlockingFinding | null
+  finding: json.storedAs('signal', json.nullable(findingFormat)),
+  route: json.orNull(json.string),
+  question: json.orNull(questionFormat),
   /** Whether the node has rolled back because nobody answered, so that it need not ask again. */
-  readonly wasUnanswered: boolean
+  wasUnanswered: json.withDefault(json.boolean, false),
   /** The name of the last row of the table of blame that this attempt has carried out. */
-  readonly decidedBy?: string | undefined
-  readonly coverage: Coverage
-}
+  decidedBy: json.optional(json.string),
+  coverage: json.withDefault(coverageFormat, noCoverage)
+})
+
+/** The fields that all checks share. `CheckStates` adds those that one of them owns. */
+export interface Analysis extends json.Infer<typeof sharedFormat>, CheckStates {}
 
 /** What each version did in about `windowMs`. */
 export interface AnalysisWindow {

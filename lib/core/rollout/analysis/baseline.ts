@@ -13,7 +13,7 @@ import {
   type Sample
 } from './sample.ts'
 import { survey, type Survey } from './survey.ts'
-import { evidenceOfChange, isAbove, type Tally } from './usual.ts'
+import { evidenceOfChange, isAbove, type FailureCount } from './usual.ts'
 
 export interface HistoryBlock<T = Sample> {
   readonly release: string
@@ -79,12 +79,16 @@ export function latestOf(parts: readonly Sample[], requests: number): Sample {
   )
 }
 
-function hasChanged(a: Tally, b: Tally): boolean {
+function hasChanged(a: FailureCount, b: FailureCount): boolean {
   return evidenceOfChange(a, b) >= partEvidence
 }
 
 /** Whether the test holds for all routes together, or for one of them. */
-function differs(a: Sample, b: Sample, test: (a: Tally, b: Tally) => boolean): boolean {
+function differs(
+  a: Sample,
+  b: Sample,
+  test: (a: FailureCount, b: FailureCount) => boolean
+): boolean {
   const names = [...a.routes.keys(), unmatchedRoute]
   return (
     test(userTally(a), userTally(b)) ||

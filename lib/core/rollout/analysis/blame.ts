@@ -13,9 +13,18 @@ import { outputSignals } from './checks/processes/error-output.ts'
 import type { Members } from './turns.ts'
 import type { Finding } from './finding.ts'
 
+/** The analysis adds these facts itself. */
+type OwnFacts = Pick<
+  AnalysisFacts,
+  'isOldVersionNoBetter' | 'isGross' | 'mayBeUsual' | 'hasReturnedOnNewRoutes'
+>
+
 /** What the caller knows besides its measurements. */
 export interface AnalysisContext
-  extends Pick<AnalysisFacts, 'isHotfix' | 'isRollback'>, Pick<AttemptFacts, 'isWidened'> {
+  extends
+    Pick<AnalysisFacts, 'isHotfix' | 'isRollback'>,
+    Partial<OwnFacts>,
+    Pick<AttemptFacts, 'isWidened'> {
   /** The release has a release command, which may have changed a database that both versions use. */
   readonly hasReleaseCommand: boolean
   readonly canRollBack: boolean
@@ -33,11 +42,6 @@ export interface AnalysisContext
   readonly isAnswered?: boolean
   /** What the other members say about the release. Without it, the node waits for nobody. */
   readonly members?: () => Members
-  /** The analysis adds these facts itself. */
-  readonly isOldVersionNoBetter?: boolean
-  readonly isGross?: boolean
-  readonly mayBeUsual?: boolean
-  readonly hasReturnedOnNewRoutes?: boolean
 }
 
 /** What the table of blame calls a finding. That depends on the check for a finding in output. */
@@ -52,7 +56,7 @@ export function blameSignalOf({ finding, outputs: [output] }: Analysis): BlameSi
 }
 
 /** Where a check has made its finding. */
-export type Observation =
+export type Sighting =
   | ({ readonly of: 'new-version' } & Pick<AnalysisFacts, 'symptom'>)
   /** On the new version, which the node has kept since the finding. */
   | ({ readonly of: 'kept-version' } & Pick<AnalysisFacts, 'symptom'>)
@@ -66,33 +70,19 @@ export type Observation =
 /** The row of the table of blame that decides about a finding. */
 export function blameFor(
   signal: BlameSignal,
-  seen: Observation,
+  seen: Sighting,
   context: AnalysisContext
 ): AnalysisRow {
-  return findRow(analysisRows, analysisFacts(signal, seen, context))
-}
-
-function analysisFacts(
-  signal: BlameSignal,
-  seen: Observation,
-  context: AnalysisContext
-): AnalysisFacts {
-  const { canRollBack, isCompleted, accepted, isHotfix, isRollback } = context
-  const untested = canRollBack && seen.of !== 'kept-version' ? 'untested' : 'untestable'
-  return {
+  const untested = context.canRollBack && seen.of !== 'kept-version' ? 'untested' : 'untestable'
+  return findRow<Partial<AnalysisFacts>, AnalysisRow>(analysisRows, {
+    ...context,
     signal,
     oldVersion: seen.of === 'old-nodes-too' ? 'fails' : untested,
     symptom: 'symptom' in seen ? seen.symptom : 'present',
-    isOldVersionNoBetter: context.isOldVersionNoBetter === true,
-    isGross: context.isGross === true,
-    mayBeUsual: context.mayBeUsual === true,
-    hasReturnedOnNewRoutes: context.hasReturnedOnNewRoutes === true,
-    isHotfix,
-    isRollback,
-    isUnconfirmedOnFollower: seen.of === 'follower' && isCompleted,
+    isUnconfirmedOnFollower: seen.of === 'follower' && context.isCompleted,
     hasOldWorker: seen.of === 'beside-old-worker',
-    isWaived: accepted.includes(signal)
-  }
+    isWaived: context.accepted.includes(signal)
+  })
 }
 
 /** A simulation asks the same in every window. */

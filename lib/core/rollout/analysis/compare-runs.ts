@@ -6,7 +6,7 @@
 import type { MetricSpec } from '../plan/gate-extensions.ts'
 import { samplesOf, type History } from './baseline.ts'
 import { addSamples, emptySample, readingsOf, type Sample } from './sample.ts'
-import { exp, isBeyondLimit, ln, type Observation } from './sequential-test.ts'
+import { exp, isBeyondLimit, ln, type LimitedShare } from './sequential-test.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { signalFor, type Signal } from './checks/requests/signal.ts'
 import { signalsFor } from './checks/requests/signals.ts'
@@ -69,7 +69,7 @@ function looksWorse(spec: MetricSpec, signal: Signal, before: Sample, after: Sam
 }
 
 /** An upper bound on the chance of so many bad observations, if each has the chance `limit`. */
-function chanceOf(observation: Observation): number {
+function chanceOf(observation: LimitedShare): number {
   if (!isBeyondLimit(observation)) return 1
   const { bad, total, limit } = observation
   const [share, good] = [bad / total, total - bad]

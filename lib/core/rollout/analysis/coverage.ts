@@ -3,10 +3,10 @@ import { mainProcess } from '../../records/ota-json/process-names.ts'
 import { checkNames, type CheckName, type ProcessChecks } from '../../records/process-checks.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Activities } from './checks/processes/activity.ts'
-import type { Analysis } from './analysis.ts'
+import { noCoverage, type Analysis } from './analysis.ts'
 import { comparesReadings } from './checks/declared/checks.ts'
 import { userOutcomes } from './routes.ts'
-import type { AnalysisView, Coverage } from './types.ts'
+import type { AnalysisView } from './types.ts'
 
 /** Call it when an attempt begins, since the comparisons leave no trace once they are over. */
 export function withCoverage(
@@ -23,8 +23,6 @@ export function withCoverage(
     settings.metrics.some(({ name }) => analysis.baseline.metrics.has(name))
   return { ...analysis, coverage: { metrics, output: analysis.outputs.length > 0, busy, silent } }
 }
-
-export const noCoverage: Coverage = { metrics: false, output: false, busy: [], silent: [] }
 
 /** Whether both versions have had enough requests of users to be compared. */
 export function comparesRequests({ baseline, control, canary }: Analysis): boolean {

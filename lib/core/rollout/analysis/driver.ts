@@ -12,6 +12,7 @@ import {
   isUndecided,
   usesSplit,
   enter,
+  noCoverage,
   type Analysis,
   type EarlierRegression,
   type Precedent,
@@ -26,7 +27,7 @@ import {
   withLaterRoutesBroken,
   withoutLaterRoutes
 } from './baseline.ts'
-import { noCoverage, withCoverage } from './coverage.ts'
+import { withCoverage } from './coverage.ts'
 import type { Declaration } from './checks/declared/checks.ts'
 import { noMovements, withMovements, type Movements } from './checks/declared/movement.ts'
 import { isOnNewRoutes, withoutPaths } from './checks/requests/failure-scopes.ts'

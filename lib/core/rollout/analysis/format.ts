@@ -1,29 +1,13 @@
 /** The stored form of a canary analysis and of the measurement history. */
 import * as json from '../../records/json-format.ts'
 import { activityFormat } from './checks/processes/activity.ts'
-import {
-  questionFormat,
-  replacedFormat,
-  type Analysis,
-  type EarlierRegression,
-  type CheckStates
-} from './analysis.ts'
+import { sharedFormat, type Analysis } from './analysis.ts'
 import type { History, HistoryBlock } from './baseline.ts'
-import { noCoverage } from './coverage.ts'
 import type { Attempt, Canary } from './driver.ts'
 import { sampleFormat } from './sample.ts'
-import { analysisStates } from './types.ts'
 import { usageFormat } from './usage.ts'
 import { checkFormats } from './checks/list.ts'
-import { findingFormat } from './finding.ts'
 import { movementFormat } from './checks/declared/movement.ts'
-
-const coverage = json.struct({
-  metrics: json.boolean,
-  output: json.boolean,
-  busy: json.array(json.string),
-  silent: json.array(json.string)
-})
 
 function history<T>(format: json.Format<T>): json.Format<History<T>> {
   return json.array(
@@ -37,14 +21,6 @@ function history<T>(format: json.Format<T>): json.Format<History<T>> {
   )
 }
 
-const regression = json.object<EarlierRegression>({
-  finding: ['signal', findingFormat],
-  route: ['route', json.nullable(json.string)],
-  ageMs: ['ageMs', json.withDefault(json.number, 0)],
-  onsetMs: ['onsetMs', json.orNull(json.number)],
-  wasOnOldRoutes: ['wasOnOldRoutes', json.withDefault(json.boolean, true)]
-})
-
 const keptBaseline = json.struct({
   release: json.string,
   previous: json.string,
@@ -53,38 +29,7 @@ const keptBaseline = json.struct({
   activities: history(json.map(activityFormat))
 })
 
-const commonFields = json.object<Omit<Analysis, keyof CheckStates>>({
-  state: ['state', json.oneOf(...analysisStates)],
-  method: ['method', json.oneOf('baseline', 'split')],
-  attempt: ['attempt', json.count],
-  uncountedAttempts: ['uncountedAttempts', json.withDefault(json.count, 0)],
-  confirmations: ['confirmations', json.count],
-  isFirstStage: ['isFirstStage', json.withDefault(json.boolean, true)],
-  isFirstNode: ['isFirstNode', json.withDefault(json.boolean, true)],
-  elapsedMs: ['elapsedMs', json.number],
-  ageMs: ['ageMs', json.withDefault(json.number, 0)],
-  waitedMs: ['waitedMs', json.orNull(json.number)],
-  warmedUpMs: ['warmedUpMs', json.orNull(json.number)],
-  lastingFinding: ['lastingSignal', json.orNull(findingFormat)],
-  repeats: ['repeats', json.orNull(regression)],
-  earlierFaults: ['earlierFaults', json.withDefault(json.array(findingFormat), [])],
-  watchMs: ['watchMs', json.withDefault(json.number, 0)],
-  windows: ['windows', json.count],
-  baseline: ['baseline', sampleFormat],
-  replaced: ['replaced', json.optional(replacedFormat)],
-  control: ['control', sampleFormat],
-  canary: ['canary', sampleFormat],
-  recent: ['recent', sampleFormat],
-  evidence: ['evidence', json.map(json.number)],
-  finding: ['signal', json.nullable(findingFormat)],
-  route: ['route', json.orNull(json.string)],
-  question: ['question', json.orNull(questionFormat)],
-  wasUnanswered: ['wasUnanswered', json.withDefault(json.boolean, false)],
-  decidedBy: ['decidedBy', json.optional(json.string)],
-  coverage: ['coverage', json.withDefault(coverage, noCoverage)]
-})
-
-export const analysisFormat = json.merged<Analysis>([commonFields, ...checkFormats])
+export const analysisFormat = json.merged<Analysis>([sharedFormat, ...checkFormats])
 
 /** The daemon and the updater store the attempt and its id under different names. */
 export function canaryFormat(names: { attempt: string; id: string }): json.Format<Canary> {

@@ -20,7 +20,6 @@ import {
 import { isFailingGrossly } from './checks/requests/gross-failure.ts'
 import { userOutcomes } from './routes.ts'
 import type { Diagnosis } from '../../records/diagnosis.ts'
-import type { Attempt } from './driver.ts'
 import { worstRoute } from './checks/requests/words.ts'
 import { isClearlyWorse, type Signal } from './checks/requests/signal.ts'
 import { overall, signalsOf } from './checks/requests/signals.ts'
@@ -120,7 +119,7 @@ export function looksWorseAfterRollback(analysis: Analysis, settings: AnalysisSe
 
 /** The route behind the attempt's finding or doubt. Without `settings`, nothing is doubted. */
 export function describeComparison(
-  { release, analysis }: Attempt,
+  { release, analysis }: { readonly release: string; readonly analysis: Analysis },
   settings: AnalysisSettings | null
 ): Diagnosis['compared'] {
   const suspected =

@@ -18,7 +18,7 @@ import {
   minRise,
   noTally,
   outageShare,
-  type Tally
+  type FailureCount
 } from './usual.ts'
 import { allRoutes, isOnNewRoutes } from './checks/requests/failure-scopes.ts'
 import type { AnalysisContext } from './blame.ts'
@@ -76,18 +76,18 @@ function hasIncident(history: History, previous: string, before: Sample): boolea
   )
 }
 
-function tallyOfRoutes(sample: Sample, names: readonly string[]): Tally {
+function tallyOfRoutes(sample: Sample, names: readonly string[]): FailureCount {
   return names.reduce((sum, name) => addTallies(sum, tallyOf(sample, name)), noTally)
 }
 
-function exceedsVariation({ failed, requests }: Tally, usual: Tally): boolean {
+function exceedsVariation({ failed, requests }: FailureCount, usual: FailureCount): boolean {
   if (failed < minRise.failed) return false
   const share = failed / requests
   return share >= variation.share || share * usual.requests >= variation.factor * usual.failed
 }
 
 /** The requests that failed for clients, over the time that all routes cover. */
-function lostTally(sample: Sample, isProven: boolean): Tally {
+function lostTally(sample: Sample, isProven: boolean): FailureCount {
   const names = [...sample.routes.keys()].filter(
     (one) => one === unmatchedRoute || isUserRoute(one)
   )

@@ -2,7 +2,7 @@
 import { unmatchedRoute, type RouteCounts } from '../../records/measurement.ts'
 import { addRouteCounts, emptyRoute, requestsOf, routeMsOf, type Sample } from './sample.ts'
 import { minRequests } from '../plan/analysis-settings.ts'
-import { addTallies, noTally, type Tally } from './usual.ts'
+import { addTallies, noTally, type FailureCount } from './usual.ts'
 
 /** The usual paths of health checks and metrics. Others are still judged apart, as routes. */
 const probePath =
@@ -66,7 +66,7 @@ export function withHangsAsErrors(counts: RouteCounts): RouteCounts {
  * A route's requests that failed or were left waiting. Paths that have never worked have no
  * successes, so their failures are set against the requests of all users.
  */
-export function tallyOf(sample: Sample, name: string): Tally {
+export function tallyOf(sample: Sample, name: string): FailureCount {
   const route = sample.routes.get(name) ?? emptyRoute
   if (name !== unmatchedRoute) {
     const failed = Math.max(route.failures, route.unanswered, lostOf(route))
@@ -81,7 +81,7 @@ export function tallyOf(sample: Sample, name: string): Tally {
 }
 
 /** The same for all routes of users together. */
-export function userTally(sample: Sample): Tally {
+export function userTally(sample: Sample): FailureCount {
   let sum = noTally
   for (const name of sample.routes.keys())
     if (isUserRoute(name)) sum = addTallies(sum, tallyOf(sample, name))

@@ -7,25 +7,62 @@ import {
   type FailingPaths,
   type MetricTotals,
   type OutcomeTotals,
-  type RouteCounts
+  type RouteCounts,
+  type RouteTotals
 } from '../../records/measurement.ts'
 import { addHistograms, countFrom, histogramBetween, type Histogram } from './histogram.ts'
 import * as json from '../../records/json-format.ts'
 
-/** What one version did during some time. */
-export interface Sample {
-  readonly requests: number
+const totalsFormat = json.struct({ count: json.count, sum: json.number, sumOfSquares: json.number })
+
+/** The number of leading zeros, then the remaining counts. */
+const shortHistogram = json.converted(
+  json.array(json.count),
+  ([zeros = 0, ...counts]): Histogram => [
+    ...Array.from({ length: Math.min(zeros, latencyBuckets) }, () => 0),
+    ...counts
+  ],
+  (counts) => {
+    const zeros = Math.max(
+      0,
+      counts.findIndex((count) => count > 0)
+    )
+    return [zeros, ...counts.slice(zeros)]
+  }
+)
+
+const routeFormat = json.object<RouteCounts>({
+  successes: ['ok', json.count],
+  failures: ['failed', json.count],
+  refusals: ['refused', json.count],
+  unanswered: ['unanswered', json.count],
+  late: ['late', json.count],
+  broken: ['broken', json.optional(json.count)],
+  redirects: ['redirects', json.optional(json.count)],
+  latency: ['latency', shortHistogram],
+  grpc: ['grpc', json.optional(json.record(json.count))],
+  paths: [
+    'paths',
+    json.optional(json.record(json.struct({ failures: json.count, refusals: json.count })))
+  ]
+})
+
+const storedSample = json.struct({
+  requests: json.count,
   /** 5xx responses and resets. */
-  readonly errors: number
+  errors: json.count,
   /** Of all responses. Only that of the routes is judged. */
-  readonly latency: Histogram
-  readonly metrics: ReadonlyMap<string, MetricTotals>
-  readonly routes: ReadonlyMap<string, RouteCounts>
+  latency: json.array(json.count),
+  metrics: json.map(totalsFormat),
+  routes: json.withDefault(json.map(routeFormat), new Map()),
   /** The time during which the routes were counted. */
-  readonly durationMs: number
+  durationMs: json.withDefault(json.number, 0),
   /** In a baseline, the time that each route's counts cover, if incidents make those differ. */
-  readonly routeMs?: ReadonlyMap<string, number> | undefined
-}
+  routeMs: json.optional(json.map(json.number))
+})
+
+/** What one version did during some time. */
+export type Sample = json.Infer<typeof storedSample>
 
 export const emptySample: Sample = {
   requests: 0,
@@ -177,8 +214,6 @@ export function sampleBetween(
   return { ...totals, latency: after.http ? latency : all.latency, metrics, routes, durationMs }
 }
 
-type RouteTotals = NonNullable<Counters['routes']>
-
 function routesBetween(before: RouteTotals, after: RouteTotals): Sample['routes'] {
   const earlier = new Map(Object.entries(before))
   const routes = new Map<string, RouteCounts>()
@@ -203,50 +238,6 @@ function routesBetween(before: RouteTotals, after: RouteTotals): Sample['routes'
   }
   return routes
 }
-
-const totalsFormat = json.struct({ count: json.count, sum: json.number, sumOfSquares: json.number })
-
-/** The number of leading zeros, then the remaining counts. */
-const shortHistogram = json.converted(
-  json.array(json.count),
-  ([zeros = 0, ...counts]): Histogram => [
-    ...Array.from({ length: Math.min(zeros, latencyBuckets) }, () => 0),
-    ...counts
-  ],
-  (counts) => {
-    const zeros = Math.max(
-      0,
-      counts.findIndex((count) => count > 0)
-    )
-    return [zeros, ...counts.slice(zeros)]
-  }
-)
-
-const routeFormat = json.object<RouteCounts>({
-  successes: ['ok', json.count],
-  failures: ['failed', json.count],
-  refusals: ['refused', json.count],
-  unanswered: ['unanswered', json.count],
-  late: ['late', json.count],
-  broken: ['broken', json.optional(json.count)],
-  redirects: ['redirects', json.optional(json.count)],
-  latency: ['latency', shortHistogram],
-  grpc: ['grpc', json.optional(json.record(json.count))],
-  paths: [
-    'paths',
-    json.optional(json.record(json.struct({ failures: json.count, refusals: json.count })))
-  ]
-})
-
-const storedSample = json.object<Sample>({
-  requests: ['requests', json.count],
-  errors: ['errors', json.count],
-  latency: ['latency', json.array(json.count)],
-  metrics: ['metrics', json.map(totalsFormat)],
-  routes: ['routes', json.withDefault(json.map(routeFormat), new Map())],
-  durationMs: ['durationMs', json.withDefault(json.number, 0)],
-  routeMs: ['routeMs', json.optional(json.map(json.number))]
-})
 
 /** A sample from before routes were counted gets one route for all of its requests. */
 export const sampleFormat = json.converted(

@@ -4,7 +4,7 @@
  * (Ville's inequality).
  */
 
-export interface Observation {
+export interface LimitedShare {
   readonly bad: number
   readonly total: number
   /** The tolerated share of bad observations, between 0 and 1 exclusive. */
@@ -28,7 +28,7 @@ const evidenceMax = 1e12
  */
 export function updateEvidence(
   evidence: number,
-  observed: Observation & { maxLogRatio?: number | undefined },
+  observed: LimitedShare & { maxLogRatio?: number | undefined },
   odds: number,
   index: number
 ): number {
@@ -45,17 +45,17 @@ export function onsetWeight(index: number): number {
   return ((1 - initialEvidence) * onsetWindows) / (position * (position + 1))
 }
 
-export function isBeyondLimit({ bad, total, limit }: Observation): boolean {
+export function isBeyondLimit({ bad, total, limit }: LimitedShare): boolean {
   return bad > limit * total
 }
 
 /** Whether even the lower confidence bound of the share exceeds the limit. */
-export function isClearlyBeyond({ bad, total, limit }: Observation): boolean {
+export function isClearlyBeyond({ bad, total, limit }: LimitedShare): boolean {
   return 1 - upperBound(1 - bad / total, total) > limit
 }
 
 /** Whether the share is beyond the limit, or less than two standard errors below it. */
-export function isNearLimit({ bad, total, limit }: Observation): boolean {
+export function isNearLimit({ bad, total, limit }: LimitedShare): boolean {
   return bad + 2 * Math.sqrt(bad * (1 - bad / total)) > limit * total
 }
 

@@ -41,15 +41,15 @@ export const noUsage: Usage = {
   memoryBytes: 0
 }
 
-type Counters = Pick<
+type UsageCounters = Pick<
   AppMeasurement,
   'cpuMs' | 'memoryBytes' | 'output' | 'processOutput' | 'streams'
 >
 
 /** The difference between two readings of one series; null unless a process ran at both. */
 export function usageBetween(
-  before: Counters,
-  after: Counters,
+  before: UsageCounters,
+  after: UsageCounters,
   { durationMs, requests }: Pick<Usage, 'durationMs' | 'requests'>
 ): Usage | null {
   if (before.cpuMs === null || after.cpuMs === null || durationMs <= 0) return null
@@ -70,7 +70,7 @@ export function usageBetween(
   }
 }
 
-/** An older launcher does not tell errors apart, so all of its errors are definite. */
+/** A launcher that does not tell errors apart has only definite ones. */
 function errorsBetween(
   before: OutputCounts | undefined,
   after: OutputCounts | undefined

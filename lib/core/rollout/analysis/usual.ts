@@ -2,7 +2,7 @@
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { ln, upperBound } from './sequential-test.ts'
 
-export interface Tally {
+export interface FailureCount {
   readonly failed: number
   readonly requests: number
 }
@@ -26,35 +26,39 @@ const recurring = { count: 3, pauseMs: 10 * MINUTE }
 /** If failures have fallen within this time, the last reading is taken to include the incident's end. */
 const lastReadingMs = 35 * SECOND
 
-export const noTally: Tally = { failed: 0, requests: 0 }
+export const noTally: FailureCount = { failed: 0, requests: 0 }
 
-export function addTallies(a: Tally, b: Tally): Tally {
+export function addTallies(a: FailureCount, b: FailureCount): FailureCount {
   return { failed: a.failed + b.failed, requests: a.requests + b.requests }
 }
 
 /** Whether clearly more requests fail in `a` than in `b`. */
-export function isAbove(a: Tally, b: Tally, { factor, evidence } = riseLimits): boolean {
+export function isAbove(
+  a: FailureCount,
+  b: FailureCount,
+  { factor, evidence } = riseLimits
+): boolean {
   if (a.failed < minRise.failed || a.failed < minRise.share * a.requests) return false
   const [odds, otherOdds] = [a.failed * (b.requests - b.failed), b.failed * (a.requests - a.failed)]
   return odds >= factor * otherOdds && evidenceOfChange(a, b) >= evidence
 }
 
 /** Whether the share has halved, by any number of requests or none. */
-export function failsFarLess(now: Tally, before: Tally): boolean {
+export function failsFarLess(now: FailureCount, before: FailureCount): boolean {
   return before.failed > 0 && 2 * now.failed * before.requests <= before.failed * now.requests
 }
 
 /** The upper confidence bound of the share of failures. */
-export function boundOf({ failed, requests }: Tally): number {
+export function boundOf({ failed, requests }: FailureCount): number {
   return upperBound(failed / requests, requests)
 }
 
 /** The log-likelihood ratio of two shares of failures against one. */
-export function evidenceOfChange(a: Tally, b: Tally): number {
+export function evidenceOfChange(a: FailureCount, b: FailureCount): number {
   return a.failed + b.failed === 0 ? 0 : fit(a) + fit(b) - fit(addTallies(a, b))
 }
 
-function fit({ failed, requests }: Tally): number {
+function fit({ failed, requests }: FailureCount): number {
   const term = (part: number): number => (part <= 0 ? 0 : part * ln(Math.max(1, requests / part)))
   return -term(failed) - term(requests - failed)
 }
@@ -69,7 +73,7 @@ export interface Division {
 }
 
 /** Consecutive entries of a series that fail alike. */
-interface Run extends Tally {
+interface Stretch extends FailureCount {
   readonly from: number
   readonly end: number
 }
@@ -78,7 +82,10 @@ interface Run extends Tally {
  * The usual share of failures is the lowest that the series has clearly had, however briefly and
  * whenever. Null if the share has never changed.
  */
-export function divide(series: readonly Tally[], durationsMs: readonly number[]): Division | null {
+export function divide(
+  series: readonly FailureCount[],
+  durationsMs: readonly number[]
+): Division | null {
   if (series.reduce(addTallies, noTally).failed < minRise.failed) return null
   const runs = withEnd(runsOf(series), series)
   const [calm] = runs.toSorted((a, b) => boundOf(a) - boundOf(b))
@@ -96,9 +103,9 @@ export function divide(series: readonly Tally[], durationsMs: readonly number[])
 }
 
 /** Joins the most similar neighbours, until all that remain clearly differ. */
-function runsOf(series: readonly Tally[]): readonly Run[] {
+function runsOf(series: readonly FailureCount[]): readonly Stretch[] {
   const starts = series.flatMap(({ requests }, index) => (requests > 0 ? [index] : []))
-  const runs = starts.map((index, at): Run => {
+  const runs = starts.map((index, at): Stretch => {
     const { failed, requests } = series[index] ?? noTally
     return { failed, requests, from: at === 0 ? 0 : index, end: starts[at + 1] ?? series.length }
   })
@@ -122,7 +129,7 @@ function runsOf(series: readonly Tally[]): readonly Run[] {
 }
 
 /** Separates a recovery that is too recent for a run of its own. */
-function withEnd(runs: readonly Run[], series: readonly Tally[]): readonly Run[] {
+function withEnd(runs: readonly Stretch[], series: readonly FailureCount[]): readonly Stretch[] {
   const last = runs.at(-1)
   if (last === undefined) return runs
   let tail = noTally

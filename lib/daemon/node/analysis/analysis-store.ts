@@ -1,7 +1,6 @@
 import { fromText, toText } from '../../../core/base/bytes.ts'
 import { isOtaError } from '../../../core/base/errors.ts'
 import * as json from '../../../core/records/json-format.ts'
-import { withRecalledMovements } from '../../../core/rollout/analysis/checks/declared/movement.ts'
 import { emptyCanary, type Canary } from '../../../core/rollout/analysis/driver.ts'
 import { canaryFormat } from '../../../core/rollout/analysis/format.ts'
 import type { NodePorts } from '../dependencies.ts'
@@ -27,7 +26,7 @@ export class AnalysisStore {
       const bytes = await this.#ports.disk.read(this.#path)
       if (bytes === null) return
       this.#saved = json.parse(fileFormat, toText(bytes), 'the canary analysis')
-      this.canary = withRecalledMovements(this.#saved)
+      this.canary = this.#saved
     } catch (error) {
       if (!isOtaError(error)) throw error
       this.#ports.log('analysis-unreadable', { path: this.#path, code: error.code })

@@ -54,7 +54,7 @@ type ProcessFailure = Extract<
   Event,
   { tag: 'exited' | 'unhealthy' | 'start-timeout' | 'start-failed' }
 >
-type Finding = { readonly reason: Reason }
+type HostReason = { readonly reason: Reason }
 type Diagnose = (failure: Failure) => Promise<HostFault | null>
 
 /**
@@ -157,7 +157,7 @@ export class HostFaultMonitor {
     const diagnose: Diagnose = async (failure) =>
       await this.#diagnosis.ofRelease(pair, failure, 'app')
     const isValidation = event.tag === 'start-failed' && event.reason === 'validation'
-    const fault: Finding | null = (await this.#missingDisk(pair.release))
+    const fault: HostReason | null = (await this.#missingDisk(pair.release))
       ? { reason: 'mount' }
       : await this.#explain(pair.release, [isValidation ? 'install' : 'app'], diagnose)
     if (event.tag === 'start-failed')
@@ -191,7 +191,7 @@ export class HostFaultMonitor {
     return found === 'timeout' ? null : found
   }
 
-  async #diagnoseCommand(reason: Reason): Promise<Finding | null> {
+  async #diagnoseCommand(reason: Reason): Promise<HostReason | null> {
     const { op } = this.#deps.state()
     const diagnosis = this.#diagnosis
     // A rollback that cannot be completed is the operator's to resolve.
@@ -241,7 +241,7 @@ export class HostFaultMonitor {
     release: string,
     sources: readonly Failure['source'][],
     diagnose: Diagnose
-  ): Promise<Finding | null> {
+  ): Promise<HostReason | null> {
     const { clock, failures, state } = this.#deps
     const check = async (): Promise<HostFault | null> => {
       await failures.settled()
@@ -336,7 +336,7 @@ function isUndisturbed({ op }: CutoverState, release: string): boolean {
 }
 
 /** Keeps a reason that already names the host. */
-function hostReason(reason: Reason, fault: Finding): Reason {
+function hostReason(reason: Reason, fault: HostReason): Reason {
   return quarantineKind(reason) === 'host' ? reason : fault.reason
 }
 
@@ -425,7 +425,7 @@ class Diagnosis {
 /** After this long, growth is ordinary use rather than a defect. */
 const validMs = HOUR
 
-interface Usage {
+interface DiskSpace {
   readonly freeBytes: number
   readonly usedBytes: number
 }
@@ -433,7 +433,7 @@ interface Usage {
 /** Tells a release that fills the disk from one that meets a full disk. */
 class DiskUsage {
   readonly #clock: Clock
-  #start: { paths: AppPaths; atMs: number; usage: Promise<Usage | null> } | null = null
+  #start: { paths: AppPaths; atMs: number; usage: Promise<DiskSpace | null> } | null = null
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -457,14 +457,14 @@ class DiskUsage {
     return now.usedBytes - before.usedBytes > Math.max(before.freeBytes, diskMarginBytes) / 2
   }
 
-  #usageAtStart({ tree, state }: AppPaths): Promise<Usage | null> | null {
+  #usageAtStart({ tree, state }: AppPaths): Promise<DiskSpace | null> | null {
     const start = this.#start
     if (start?.paths.tree !== tree || start.paths.state !== state) return null
     return this.#clock.steadyMs() - start.atMs < validMs ? start.usage : null
   }
 }
 
-async function measure({ state, tmp }: AppPaths): Promise<Usage> {
+async function measure({ state, tmp }: AppPaths): Promise<DiskSpace> {
   const freeBytes = await freeDiskBytes(state)
   const [first, second] = await Promise.all([measureState(state), measureState(tmp)])
   return { freeBytes, usedBytes: first.bytes + second.bytes }

@@ -6,10 +6,7 @@ import {
   progressReplyFormat
 } from '../../../../lib/core/records/frames/peer-test.ts'
 import { readingsMax } from '../../../../lib/core/records/ota-json/metrics-section.ts'
-import {
-  changeOf,
-  withRecalledMovements
-} from '../../../../lib/core/rollout/analysis/checks/declared/movement.ts'
+import { changeOf } from '../../../../lib/core/rollout/analysis/checks/declared/movement.ts'
 import { valueAt } from '../../../../lib/core/rollout/analysis/checks/declared/position.ts'
 import {
   emptyCanary,

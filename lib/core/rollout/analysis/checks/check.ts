@@ -43,14 +43,18 @@ export interface CheckWindow extends AnalysisWindow {
   readonly context: AnalysisContext
 }
 
-type Step = (analysis: Analysis, window: CheckWindow, settings: AnalysisSettings) => Analysis
+type WindowHandler = (
+  analysis: Analysis,
+  window: CheckWindow,
+  settings: AnalysisSettings
+) => Analysis
 
 /** For a check that can send the node back to the old version, by calling `regress`. */
 export interface Regressions {
   /** Whether this check has made the analysis' finding. */
   readonly isOwn: (analysis: Analysis) => boolean
   /** Takes each window after the finding, and tells the table of blame how the serving version fares. */
-  readonly follow: Step
+  readonly follow: WindowHandler
   /** The finding in words. `route` is what to call the route that it names. */
   readonly describe: (analysis: Analysis, finding: Finding, route: string) => string
   /** Replaces the usual words for the state of the analysis. */
@@ -67,9 +71,9 @@ export interface Check<State = unknown> {
   }
   readonly begin?: (start: AttemptStart, settings: AnalysisSettings) => State
   /** Takes each window of the new version, until a check has a finding. */
-  readonly observe?: Step
+  readonly observe?: WindowHandler
   /** `observed` is the result of `observe`, and `judged` what the later checks have made of that. */
-  readonly review?: (observed: Analysis, ...judged: Parameters<Step>) => Analysis
+  readonly review?: (observed: Analysis, ...judged: Parameters<WindowHandler>) => Analysis
   /** Why the check blocks the rollout, in words. */
   readonly hold?: (analysis: Analysis) => string | null
   /** What `status` adds while there is no finding. */

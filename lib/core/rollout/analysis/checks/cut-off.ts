@@ -1,6 +1,6 @@
 /** The check for a release that cuts its node off. The table of blame and `judge` decide what follows. */
 import { MINUTE, SECOND } from '../../../base/units.ts'
-import { findRow, type Fault, type Row } from '../../../blame/blame.ts'
+import { findRow, type FaultRow } from '../../../blame/blame.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { regress, type Analysis } from '../analysis.ts'
 import { awaitsOldVersion, judge } from '../attribution.ts'
@@ -203,9 +203,7 @@ const leftAlone = { action: 'continue', fault: 'unknown' } as const
  * The released program may be the only link of a node, and then no abort can reach it. A cluster's canary goes back
  * even if it serves or has a mirror, because the other members can install nothing while it is silent.
  */
-export const cutOffRows: readonly (Row<CutOffFacts, 'continue' | 'wait' | 'test-previous'> & {
-  readonly fault: Fault
-})[] = [
+export const cutOffRows: readonly FaultRow<CutOffFacts, 'continue' | 'wait' | 'test-previous'>[] = [
   {
     name: 'cut-off-again',
     when: { wasCutOffOnBoth: true },

@@ -117,7 +117,7 @@ function awaitNextRun(analysis: Analysis, { durationMs }: CheckWindow): Analysis
 
 /** Takes the result of the run that `isVerificationDue` asked for, against the version that serves. */
 export function withVerifyResult(
-  attempt: Subject,
+  attempt: VerifiedAttempt,
   result: VerifyResult,
   settings: AnalysisSettings,
   context: AnalysisContext
@@ -132,11 +132,11 @@ export function withVerifyResult(
 }
 
 /** `previous` is empty for a first install. */
-type Subject = { readonly analysis: Analysis; readonly previous: string }
+type VerifiedAttempt = { readonly analysis: Analysis; readonly previous: string }
 type VerifyRun = VerifyResult & { readonly last: Verification }
 
 function verifyNewVersion(
-  { analysis: before, previous }: Subject,
+  { analysis: before, previous }: VerifiedAttempt,
   { failure, isSkipped, last }: VerifyRun,
   settings: AnalysisSettings,
   context: AnalysisContext

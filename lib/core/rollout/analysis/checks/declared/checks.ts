@@ -1,37 +1,40 @@
 /** The checks that a release declares in `ota.json`: readings with `bad`, and `verify.peer`. */
 import type { OtaJson } from '../../../../records/ota-json/types.ts'
 import { DAY, MINUTE } from '../../../../base/units.ts'
+import * as json from '../../../../records/json-format.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import type { Sample } from '../../sample.ts'
 import type { Movements } from './movement.ts'
-import { beginPeerCheck, peerStates, type PeerCheck } from './peer-test.ts'
+import { beginPeerCheck, peerFormat } from './peer-test.ts'
 import {
   beginFacts,
   hasNeverRisen,
   mayBeStoppedByUpgrades,
   unobserved,
   wholePauseMs,
-  progressBases,
-  type Enrolments
+  progressFormat,
+  type Enrolments,
+  type ProgressCheck
 } from './progress-facts.ts'
-import { progressStates, type ProgressCheck } from './progress-verdict.ts'
 import {
   beginReading,
   boundedGraceMs,
   unmeasured,
-  readingStates,
+  readingFormat,
   type DeclaredReading,
   type ReadingCheck
 } from './readings.ts'
 import type { Direction } from './usual-readings.ts'
-import { findingFormat, type Finding } from '../../finding.ts'
+import { findingFormat } from '../../finding.ts'
+
+const faultFormat = json.struct({
+  /** What the check would find: a metric, or a failed test by peers. */
+  check: json.storedAs('signal', findingFormat),
+  cause: json.string
+})
 
 /** Why a check cannot run. */
-export interface CheckFault {
-  /** What the check would find: a metric, or a failed test by peers. */
-  readonly check: Finding
-  readonly cause: string
-}
+export type CheckFault = json.Infer<typeof faultFormat>
 
 /** A reading that could not be taken. */
 export interface UnreadMetric {
@@ -51,12 +54,6 @@ export interface Declaration extends Enrolments {
   /** Those whose test passed before the upgrade. Null without `verify.peer`. */
   readonly testers: readonly string[] | null
   readonly faults?: readonly CheckFault[]
-}
-
-/** A reading that suspends the node's pass. */
-export interface WorseReading {
-  readonly name: string
-  readonly forMs: number
 }
 
 type Keys = Pick<OtaJson, 'metrics' | 'peerTest'>
@@ -226,12 +223,12 @@ export function slowestStartMs(declared: DeclaredChecks | null): number {
   return Math.max(0, ...passed.map(({ startMs }) => startMs ?? 0))
 }
 
-interface Subject {
+interface CheckedVersion {
   readonly state: string
   readonly declared: DeclaredChecks | null
 }
 
-export function hasDeclaredChecks({ declared }: Subject): boolean {
+export function hasDeclaredChecks({ declared }: CheckedVersion): boolean {
   if (declared === null) return false
   const { readings, progress, peers } = declared
   return readings.length + progress.length > 0 || (peers?.testers.length ?? 0) > 0
@@ -243,7 +240,7 @@ export function comparesReadings(declared: DeclaredChecks | null): boolean {
 }
 
 /** Whether a reading that rises on other members can show nothing on this one. */
-export function abstains({ declared }: Pick<Subject, 'declared'>): boolean {
+export function abstains({ declared }: Pick<CheckedVersion, 'declared'>): boolean {
   return declared?.progress.some((check) => check.abstains) === true
 }
 
@@ -252,23 +249,23 @@ function isInOpenPause({ usual, state, pauseMs, graceMs }: ProgressCheck): boole
 }
 
 /** A pause that may be a stall is followed until it ends, even after the watch. */
-export function hasOpenPause({ declared }: Subject): boolean {
+export function hasOpenPause({ declared }: CheckedVersion): boolean {
   return declared?.progress.some(isInOpenPause) === true
 }
 
 /** Readings are followed closely while the rollout is open or one is worse, even after the watch. */
-export function followsReadings({ declared }: Pick<Subject, 'declared'>): boolean {
+export function followsReadings({ declared }: Pick<CheckedVersion, 'declared'>): boolean {
   if (declared === null || declared.readings.length === 0) return false
   return declared.isAwaited || declared.worse !== null
 }
 
-export function awaitsPeers({ state, declared }: Subject): boolean {
+export function awaitsPeers({ state, declared }: CheckedVersion): boolean {
   return state === 'measuring' && declared?.peers?.state === 'pending'
 }
 
 /** The first node waits a whole period for a lull to end, since the others rely on its result. */
 export function awaitsReadings(
-  { state, declared, isFirstNode }: Subject & { readonly isFirstNode: boolean },
+  { state, declared, isFirstNode }: CheckedVersion & { readonly isFirstNode: boolean },
   { periodMs }: AnalysisSettings
 ): boolean {
   if (state !== 'measuring' || declared === null || declared.unconfirmed !== null) return false
@@ -290,7 +287,9 @@ function awaitsRise(check: ProgressCheck): boolean {
  * A hotfix still waits for peer tests. Its first node also waits while a reading is worse only on that
  * node, for a rise until the grace time is over, and during a standstill that it may have caused.
  */
-export function delaysHotfix(analysis: Subject & { readonly isFirstNode: boolean }): boolean {
+export function delaysHotfix(
+  analysis: CheckedVersion & { readonly isFirstNode: boolean }
+): boolean {
   const { state, declared, isFirstNode } = analysis
   if (awaitsPeers(analysis)) return true
   if (state !== 'measuring' || !isFirstNode || declared?.unconfirmed !== null) return false
@@ -328,121 +327,30 @@ function passedReadings({ readings, progress, removed }: DeclaredChecks): readon
 }
 
 /** Whether the version counts as measured. */
-export function hasDeclaredPass({ declared }: Subject): boolean {
+export function hasDeclaredPass({ declared }: CheckedVersion): boolean {
   if (declared === null) return false
   return declared.peers?.state === 'passed' || passedReadings(declared).length > 0
 }
 
 /** Whether the app was seen to do its work, which stands in for the requests that a result needs. */
-export function hasShownWork({ declared }: Pick<Subject, 'declared'>): boolean {
+export function hasShownWork({ declared }: Pick<CheckedVersion, 'declared'>): boolean {
   if (declared?.replacesTraffic !== true) return false
   const isWorking = passedReadings(declared).includes('down')
   return isWorking || declared.peers?.state === 'passed'
 }
-import * as json from '../../../../records/json-format.ts'
 
 const strings = json.array(json.string)
 
-const storedReading = json.struct({
-  name: json.string,
-  bad: json.oneOf('down', 'up'),
-  usual: json.number,
-  worst: json.optional(json.number),
-  mustGrow: json.boolean,
-  spanMs: json.number,
-  graceMs: json.number,
-  state: json.oneOf(...readingStates),
-  recent: json.array(json.struct({ durationMs: json.number, count: json.count, sum: json.number })),
-  unpassedMs: json.number,
-  failedValue: json.nullable(json.number),
-  holdMs: json.withDefault(json.number, 0),
-  startMs: json.orNull(json.number)
-})
-
-/** Version 0.30.0 requires `mustGrow`, and has no `worst`. */
-const reading = json.converted(
-  storedReading,
-  ({ mustGrow: _mustGrow, worst, ...rest }): ReadingCheck => ({
-    ...rest,
-    worst: worst ?? rest.usual
-  }),
-  (check) => ({ ...check, mustGrow: false })
-)
-
-const progress: json.Format<ProgressCheck> = json.struct({
-  name: json.string,
-  isGauge: json.boolean,
-  basis: json.withDefault(json.oneOf(...progressBases), 'guessed'),
-  usual: json.struct({
-    kind: json.oneOf('rising', 'unproven', 'constant'),
-    gapMs: json.number,
-    gaps: json.count,
-    longestPauseMs: json.number
-  }),
-  spanMs: json.number,
-  graceMs: json.number,
-  oldValue: json.number,
-  earlierPauseMs: json.number,
-  hadStopped: json.boolean,
-  stoodBeforeUpgrades: json.withDefault(json.boolean, false),
-  standing: json.orNull(json.struct({ wasTrailing: json.boolean, othersWereRising: json.boolean })),
-  lastStop: json.orNull(
-    json.struct({
-      pauseMs: json.number,
-      oldVersionMs: json.number,
-      hasEnded: json.boolean,
-      isRepeat: json.boolean
-    })
-  ),
-  passFromMs: json.withDefault(json.number, 0),
-  isTotal: json.boolean,
-  state: json.oneOf(...progressStates),
-  isOverdue: json.withDefault(json.boolean, false),
-  abstains: json.withDefault(json.boolean, false),
-  value: json.nullable(json.number),
-  othersValue: json.nullable(json.number),
-  ageMs: json.number,
-  pauseMs: json.number,
-  longestPauseMs: json.withDefault(json.number, 0),
-  catchUpMs: json.nullable(json.number),
-  hasRisen: json.boolean,
-  falls: json.count,
-  lag: json.nullable(json.struct({ forMs: json.number, own: json.number, others: json.number })),
-  isBehind: json.boolean,
-  isPauseShared: json.boolean,
-  slowestMs: json.number,
-  startMs: json.withDefault(json.number, 0)
-})
-
-const peers: json.Format<PeerCheck> = json.struct({
-  testers: strings,
-  state: json.oneOf(...peerStates),
-  graceMs: json.number,
-  ageMs: json.number,
-  waitMs: json.number,
-  hasFailedRound: json.boolean,
-  last: json.struct({
-    passed: strings,
-    failed: strings,
-    addressFailure: json.nullable(json.string)
-  })
-})
-
 export const declaredFormat = json.struct({
   /** A reading can be in both lists: one compares its level, and the other its progress. */
-  readings: json.array(reading),
-  progress: json.withDefault(json.array(progress), []),
+  readings: json.array(readingFormat),
+  progress: json.withDefault(json.array(progressFormat), []),
   removed: strings,
   /** The readings of which the old version has no steady value. */
   uncompared: strings,
   /** They explain entries of `uncompared`, and a lack of testers. */
-  faults: json.withDefault(
-    json.array(
-      json.object<CheckFault>({ check: ['signal', findingFormat], cause: ['cause', json.string] })
-    ),
-    []
-  ),
-  peers: json.nullable(peers),
+  faults: json.withDefault(json.array(faultFormat), []),
+  peers: json.nullable(peerFormat),
   /** The regression in words, while it is one of these checks that has found it. */
   finding: json.nullable(json.string),
   /** A regression in words, while the table of blame leaves the version running despite it. */
@@ -460,3 +368,6 @@ export const declaredFormat = json.struct({
 })
 
 export type DeclaredChecks = json.Infer<typeof declaredFormat>
+
+/** A reading that suspends the node's pass. */
+export type WorseReading = NonNullable<DeclaredChecks['worse']>

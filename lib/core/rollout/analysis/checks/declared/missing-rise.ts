@@ -4,9 +4,9 @@ import { missingRiseRows } from './standstill-rows.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import type { Analysis } from '../../analysis.ts'
 import type { AnalysisContext } from '../../blame.ts'
-import type { ProgressCheck } from './progress-verdict.ts'
 import { beginningOf } from './standstill.ts'
 import { longPauseMs } from './usual-progress.ts'
+import type { ProgressCheck } from './progress-facts.ts'
 
 /** Whether it was rising on the old version, and the wait for this version has brought no result. */
 function isRiseMissing(check: ProgressCheck): boolean {

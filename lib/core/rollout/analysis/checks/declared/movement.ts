@@ -1,11 +1,10 @@
 /** When each reading of this node has risen. The record continues across releases. */
 import { DAY, MINUTE } from '../../../../base/units.ts'
-import { blockMs, type History } from '../../baseline.ts'
 import type { Sample } from '../../sample.ts'
 import * as json from '../../../../records/json-format.ts'
 
 const risesFormat = json.struct({
-  /** The latest, oldest first. */
+  /** The latest, oldest first, each with the observed time since the one before. */
   list: json.array(json.struct({ atMs: json.number, gapMs: json.number })),
   /** The observed time since the last rise, or since the running version started. */
   pauseMs: json.number,
@@ -32,12 +31,6 @@ export const movementFormat = json.struct({
 })
 
 export type Movement = json.Infer<typeof movementFormat>
-
-export interface Rise {
-  readonly atMs: number
-  /** The observed time since the rise before it. */
-  readonly gapMs: number
-}
 
 /** By the reading's name. */
 export type Movements = ReadonlyMap<string, Movement>
@@ -135,7 +128,11 @@ function withValue(
   }
 }
 
-function withWindow(rises: Rises, { atMs, gapMs }: Rise, hasRisen: boolean): Rises {
+function withWindow(
+  rises: Rises,
+  { atMs, gapMs }: Rises['list'][number],
+  hasRisen: boolean
+): Rises {
   const { list, pauseMs, longestPauseMs, longestAtMs } = rises
   if (!hasRisen) return { ...rises, pauseMs: pauseMs + gapMs }
   const isLongest = pauseMs >= longestPauseMs || atMs - longestAtMs > DAY
@@ -151,23 +148,6 @@ function withLongerGap(rises: Rises, extraMs: number): Rises {
   const last = rises.list.at(-1)
   if (last === undefined) return rises
   return { ...rises, list: [...rises.list.slice(0, -1), { ...last, gapMs: last.gapMs + extraMs }] }
-}
-
-/** Daemons before 0.31.0 stored only the history. It replaces a record that began later. */
-export function withRecalledMovements<
-  T extends { readonly history: History; readonly movements?: Movements }
->(stored: T): T {
-  const { history, movements = noMovements } = stored
-  const recalled = history
-    .toSorted((a, b) => a.fromMs - b.fromMs)
-    .reduce(
-      (known, { release, sample, fromMs }) => recordMovements(known, release, sample, fromMs),
-      noMovements
-    )
-  const older = [...recalled].filter(
-    ([name, { fromMs }]) => fromMs + blockMs < (movements.get(name)?.fromMs ?? Infinity)
-  )
-  return older.length === 0 ? stored : { ...stored, movements: new Map([...movements, ...older]) }
 }
 
 /** A height can fall now and then, for example in a reorganization of its chain. */

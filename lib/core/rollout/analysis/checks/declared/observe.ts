@@ -9,13 +9,7 @@ import {
   withFirstAnswer,
   type Recovery
 } from '../../attribution.ts'
-import {
-  blameFor,
-  goesBack,
-  isIgnored,
-  type Observation,
-  type AnalysisContext
-} from '../../blame.ts'
+import { blameFor, goesBack, isIgnored, type Sighting, type AnalysisContext } from '../../blame.ts'
 import { awaitTest, noMembers } from '../../turns.ts'
 import {
   followsReadings,
@@ -33,9 +27,10 @@ import {
   unobserved,
   usualLagMs,
   wholePauseMs,
-  type FactsWindow
+  type FactsWindow,
+  type ProgressCheck
 } from './progress-facts.ts'
-import { isLevel, judgeProgress, needsAnswers, type ProgressCheck } from './progress-verdict.ts'
+import { isLevel, judgeProgress, needsAnswers } from './progress-verdict.ts'
 import {
   boundedGraceMs,
   hasFallen,
@@ -294,7 +289,7 @@ function withoutUnreadable(declared: DeclaredChecks, { unread = [] }: PeerAnswer
   }
 }
 
-interface Ruling {
+interface BlameAnswer {
   readonly context: AnalysisContext
   /** The table of blame wants the old version tested for a reading that stays worse. */
   readonly isDue: boolean
@@ -302,7 +297,7 @@ interface Ruling {
 
 function findRegression(
   analysis: Analysis & { readonly declared: DeclaredChecks },
-  window: DeclaredWindow & Ruling,
+  window: DeclaredWindow & BlameAnswer,
   settings: AnalysisSettings
 ): Regression | null {
   const { readings, progress } = analysis.declared
@@ -319,7 +314,7 @@ function findRegression(
 function hasRegressed(
   check: ReadingCheck,
   analysis: Analysis,
-  { trends, areTrusted, isFollower, context, isDue }: PeerAnswers & Ruling,
+  { trends, areTrusted, isFollower, context, isDue }: PeerAnswers & BlameAnswer,
   { periodMs }: AnalysisSettings
 ): boolean {
   const { state, name, bad, unpassedMs, graceMs } = check
@@ -329,7 +324,7 @@ function hasRegressed(
     return state === 'failed' && sharedTrend(trends ?? [], name, bad) !== null
   if (state !== 'shared') return state === 'failed'
   const isBelieved = areTrusted || unpassedMs < (analysis.isFirstNode ? periodMs : graceMs)
-  const seen: Observation = isBelieved
+  const seen: Sighting = isBelieved
     ? { of: 'old-nodes-too' }
     : { of: 'new-version', symptom: 'present' }
   return blameFor('metric', seen, context).fault !== 'outage'
@@ -393,9 +388,9 @@ function attributeDeclared(
   return { ...next, declared: { ...declared, readings } }
 }
 
-type Result = ReadingCheck['state'] | ProgressCheck['state'] | 'untested'
+type CheckResult = ReadingCheck['state'] | ProgressCheck['state'] | 'untested'
 
-const resultsWorstFirst: readonly Result[] = [
+const resultsWorstFirst: readonly CheckResult[] = [
   'failed',
   'shared',
   'unknown',
@@ -405,7 +400,10 @@ const resultsWorstFirst: readonly Result[] = [
 ]
 
 /** The result of the check behind `finding`. A reading with two checks must pass both. */
-function resultOf({ peers, readings, progress }: DeclaredChecks, finding: Finding | null): Result {
+function resultOf(
+  { peers, readings, progress }: DeclaredChecks,
+  finding: Finding | null
+): CheckResult {
   if (finding?.kind === 'peer-test') return peers?.state ?? 'untested'
   const rising = progress.filter(({ usual }) => usual.kind !== 'unproven')
   const checks = [...readings, ...rising].filter((check) =>
@@ -422,7 +420,7 @@ function awaitsRise(declared: DeclaredChecks, finding: Finding | null): boolean 
   return resultOf(declared, finding) === 'pending' && declared.progress.some(isPending)
 }
 
-function recoveryOf(result: Result): Recovery {
+function recoveryOf(result: CheckResult): Recovery {
   if (result === 'passed') return 'recovered'
   return result === 'failed' ? 'affected' : null
 }

@@ -5,13 +5,16 @@
 import type { Movement } from './movement.ts'
 import { answersAbout, toleranceMs, type ProgressAnswer } from './peer-progress.ts'
 import { pauseSlack } from './usual-progress.ts'
+import * as json from '../../../../records/json-format.ts'
 
-export interface OldStanding {
+export const standingFormat = json.struct({
   /** Other nodes often rose while the old version did not, so a lag behind them is no finding. */
-  readonly wasTrailing: boolean
+  wasTrailing: json.boolean,
   /** The reading was still rising on some other node when this version started. */
-  readonly othersWereRising: boolean
-}
+  othersWereRising: json.boolean
+})
+
+export type OldStanding = json.Infer<typeof standingFormat>
 
 interface OwnRecord {
   readonly name: string

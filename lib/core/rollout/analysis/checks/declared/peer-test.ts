@@ -1,35 +1,38 @@
 /** Turns the testers' results of `verify.peer` into one. It only states facts. */
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
+import * as json from '../../../../records/json-format.ts'
 
 export const testersMax = 3
 /** One tester alone may be faulty, cut off or lying. */
 const failuresNeeded = 2
 const windowsBetweenRounds = 3
 
-/** The testers' keys, by their result. One that declined or did not answer is in neither list. */
-export interface PeerRound {
-  readonly passed: readonly string[]
-  readonly failed: readonly string[]
+const roundFormat = json.struct({
+  passed: json.array(json.string),
+  failed: json.array(json.string),
   /** How this node's own `address` command failed. */
-  readonly addressFailure: string | null
-}
+  addressFailure: json.nullable(json.string)
+})
+
+/** The testers' keys, by their result. One that declined or did not answer is in neither list. */
+export type PeerRound = json.Infer<typeof roundFormat>
 
 export const emptyRound: PeerRound = { passed: [], failed: [], addressFailure: null }
 
-export const peerStates = ['pending', 'passed', 'failed', 'untested'] as const
-
-export interface PeerCheck {
+export const peerFormat = json.struct({
   /** The members whose test of this node passed before the upgrade. */
-  readonly testers: readonly string[]
-  readonly state: (typeof peerStates)[number]
+  testers: json.array(json.string),
+  state: json.oneOf('pending', 'passed', 'failed', 'untested'),
   /** The time that a version gets to pass, for example by finding peers. */
-  readonly graceMs: number
-  readonly ageMs: number
+  graceMs: json.number,
+  ageMs: json.number,
   /** The time until the next round. */
-  readonly waitMs: number
-  readonly hasFailedRound: boolean
-  readonly last: PeerRound
-}
+  waitMs: json.number,
+  hasFailedRound: json.boolean,
+  last: roundFormat
+})
+
+export type PeerCheck = json.Infer<typeof peerFormat>
 
 export function beginPeerCheck(testers: readonly string[], graceMs: number): PeerCheck {
   const state = testers.length === 0 ? 'untested' : 'pending'

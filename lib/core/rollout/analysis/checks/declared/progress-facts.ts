@@ -6,7 +6,7 @@ import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import { blockMs } from '../../baseline.ts'
 import { readingsOf, type Sample } from '../../sample.ts'
 import { changeOf, noMovement, type Movement, type Movements } from './movement.ts'
-import { denseGapMs, oldStandingOf, type OldStanding } from './old-standing.ts'
+import { denseGapMs, oldStandingOf, standingFormat } from './old-standing.ts'
 import {
   compareProgress,
   marginMin,
@@ -21,9 +21,10 @@ import {
   standstillMs,
   unusualPauseMs,
   usualProgress,
-  type UsualProgress
+  usualFormat
 } from './usual-progress.ts'
 import { meanOf } from './usual-readings.ts'
+import * as json from '../../../../records/json-format.ts'
 
 /**
  * Why the reading is taken for progress.
@@ -32,70 +33,86 @@ import { meanOf } from './usual-readings.ts'
  * - `regular`: it rose in every block of the old version's history.
  * - `guessed`: it has only ever risen, as a level can too.
  */
-export const progressBases = ['declared', 'regular', 'guessed'] as const
+const progressBases = ['declared', 'regular', 'guessed'] as const
 
 /** This node's value has been below that of the other nodes for `forMs`. The values are from the start of that time. */
-export interface Lag {
-  readonly forMs: number
-  readonly own: number
-  readonly others: number
-}
+const lagFormat = json.struct({
+  forMs: json.number,
+  own: json.number,
+  others: json.number
+})
 
 /** A standstill during which this node ran the old version. */
-export interface Stop {
+const stopFormat = json.struct({
   /** Its whole length, and the part of it on the old version. */
-  readonly pauseMs: number
-  readonly oldVersionMs: number
+  pauseMs: json.number,
+  oldVersionMs: json.number,
   /** Whether the reading rose again on the old version. */
-  readonly hasEnded: boolean
+  hasEnded: json.boolean,
   /** Whether such a standstill had ended before it. */
-  readonly isRepeat: boolean
-}
+  isRepeat: json.boolean
+})
 
-export interface ProgressFacts {
-  readonly name: string
-  readonly isGauge: boolean
-  readonly basis: (typeof progressBases)[number]
-  readonly usual: UsualProgress
+/**
+ * - `pending`: it has yet to rise after the node caught up, or is in a pause.
+ * - `failed`: other nodes have advanced, or known progress has paused for far longer than usual.
+ * - `shared`: known progress has paused for too long, but on most other nodes too.
+ * - `unknown`: the wait for a rise is over without a result.
+ */
+const progressStates = ['pending', 'passed', 'failed', 'shared', 'unknown'] as const
+
+export const progressFormat = json.struct({
+  name: json.string,
+  isGauge: json.boolean,
+  basis: json.withDefault(json.oneOf(...progressBases), 'guessed'),
+  usual: usualFormat,
   /** The shortest time that counts as catching up. */
-  readonly spanMs: number
+  spanMs: json.number,
   /** The time that a version gets to follow the other nodes, for example by finding peers. */
-  readonly graceMs: number
+  graceMs: json.number,
   /** The old version's last value, and how long it had not risen by then. */
-  readonly oldValue: number
-  readonly earlierPauseMs: number
+  oldValue: json.number,
+  earlierPauseMs: json.number,
   /** The old version had already stopped, and other nodes have not been seen to stand still too. */
-  readonly hadStopped: boolean
-  /** Null until other nodes have answered. */
-  readonly standing: OldStanding | null
+  hadStopped: json.boolean,
   /** The present pause was already unusual when the rollout's first node upgraded. */
-  readonly stoodBeforeUpgrades: boolean
+  stoodBeforeUpgrades: json.withDefault(json.boolean, false),
+  /** Null until other nodes have answered. */
+  standing: json.orNull(standingFormat),
   /** The standstill that ended the attempt before this one. */
-  readonly lastStop: Stop | null
+  lastStop: json.orNull(stopFormat),
   /** The earliest age of a pass. A second attempt must outlast the age at which the first stood still. */
-  readonly passFromMs: number
+  passFromMs: json.withDefault(json.number, 0),
   /** The gauge is a total since the app's start, so its level says nothing. */
-  readonly isTotal: boolean
+  isTotal: json.boolean,
+  state: json.oneOf(...progressStates),
+  /** It is `pending` for so long that the node blocks the rollout. */
+  isOverdue: json.withDefault(json.boolean, false),
+  /** It can show nothing here, so the node's success vouches for no other member. */
+  abstains: json.withDefault(json.boolean, false),
   /** The last value, and the one that most other nodes have if they agree. */
-  readonly value: number | null
-  readonly othersValue: number | null
-  readonly ageMs: number
+  value: json.nullable(json.number),
+  othersValue: json.nullable(json.number),
+  ageMs: json.number,
   /** The present pause of this version, and its longest before `hasRisen`. */
-  readonly pauseMs: number
-  readonly longestPauseMs: number
+  pauseMs: json.number,
+  longestPauseMs: json.withDefault(json.number, 0),
   /** Rises up to this age belong to catching up; null until the first. */
-  readonly catchUpMs: number | null
-  readonly hasRisen: boolean
-  readonly falls: number
-  readonly lag: Lag | null
+  catchUpMs: json.nullable(json.number),
+  hasRisen: json.boolean,
+  falls: json.count,
+  lag: json.nullable(lagFormat),
   /** Whether other nodes have advanced during the pause, and whether they have paused too. */
-  readonly isBehind: boolean
-  readonly isPauseShared: boolean
+  isBehind: json.boolean,
+  isPauseShared: json.boolean,
   /** The longest time for which the version has kept the node waiting. */
-  readonly slowestMs: number
+  slowestMs: json.number,
   /** The time after the start for which other nodes were ahead, or all nodes stood still. */
-  readonly startMs: number
-}
+  startMs: json.withDefault(json.number, 0)
+})
+
+export type ProgressFacts = Omit<ProgressCheck, 'state' | 'isOverdue' | 'abstains'>
+export type ProgressCheck = json.Infer<typeof progressFormat>
 
 /** The facts at the start of a version. */
 export const unobserved = {

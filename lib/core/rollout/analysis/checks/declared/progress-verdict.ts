@@ -2,7 +2,12 @@
 import { MINUTE } from '../../../../base/units.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import type { OtherNodes } from './peer-progress.ts'
-import { hasNeverRisen, wholePauseMs, type ProgressFacts } from './progress-facts.ts'
+import {
+  hasNeverRisen,
+  wholePauseMs,
+  type ProgressFacts,
+  type ProgressCheck
+} from './progress-facts.ts'
 import {
   briefSpanMs,
   countMax,
@@ -11,22 +16,6 @@ import {
   slowestGapMs,
   standstillMs
 } from './usual-progress.ts'
-
-/**
- * - `pending`: it has yet to rise after the node caught up, or is in a pause.
- * - `failed`: other nodes have advanced, or known progress has paused for far longer than usual.
- * - `shared`: known progress has paused for too long, but on most other nodes too.
- * - `unknown`: the wait for a rise is over without a result.
- */
-export const progressStates = ['pending', 'passed', 'failed', 'shared', 'unknown'] as const
-
-export interface ProgressCheck extends ProgressFacts {
-  readonly state: (typeof progressStates)[number]
-  /** It is `pending` for so long that the node blocks the rollout. */
-  readonly isOverdue: boolean
-  /** It can show nothing here, so the node's success vouches for no other member. */
-  readonly abstains: boolean
-}
 
 /** The node's place in its network and rollout. */
 export interface Circumstances {

@@ -9,6 +9,7 @@ import {
   type Direction,
   type Trends
 } from './usual-readings.ts'
+import * as json from '../../../../records/json-format.ts'
 
 export interface DeclaredReading {
   readonly name: string
@@ -22,37 +23,49 @@ export interface DeclaredReading {
   readonly maxGapMs?: number
 }
 
-export interface Slice {
-  readonly durationMs: number
-  readonly count: number
-  readonly sum: number
-}
+const sliceFormat = json.struct({ durationMs: json.number, count: json.count, sum: json.number })
+
+type Slice = json.Infer<typeof sliceFormat>
 
 /** `shared`: worse, but on most other nodes too. `failed`: worse for longer than `graceMs`. */
-export const readingStates = ['pending', 'passed', 'worse', 'shared', 'failed'] as const
+const readingStates = ['pending', 'passed', 'worse', 'shared', 'failed'] as const
 
-export interface ReadingCheck {
-  readonly name: string
-  readonly bad: Direction
-  readonly usual: number
+const storedReading = json.struct({
+  name: json.string,
+  bad: json.oneOf('down', 'up'),
+  usual: json.number,
   /** The worst value that is normal. A regression is twice as bad. */
-  readonly worst: number
+  worst: json.optional(json.number),
+  /** Unused, but the last release requires it. */
+  mustGrow: json.boolean,
   /** The time that `recent` covers. */
-  readonly spanMs: number
+  spanMs: json.number,
   /** The time that a version gets to reach the usual value, for example by finding peers. */
-  readonly graceMs: number
-  readonly state: (typeof readingStates)[number]
+  graceMs: json.number,
+  state: json.oneOf(...readingStates),
   /** The last windows, oldest first. */
-  readonly recent: readonly Slice[]
+  recent: json.array(sliceFormat),
   /** The time since the start, or since the last window in which it passed. */
-  readonly unpassedMs: number
+  unpassedMs: json.number,
   /** While the old version is checked: the value with which the new one failed. */
-  readonly failedValue: number | null
+  failedValue: json.nullable(json.number),
   /** While the old version is checked: the time after `startMs` for which it must not be worse. */
-  readonly holdMs: number
+  holdMs: json.withDefault(json.number, 0),
   /** The time for which it was worse after the start; null until it has passed. */
-  readonly startMs: number | null
-}
+  startMs: json.orNull(json.number)
+})
+
+export type ReadingCheck = Required<Omit<json.Infer<typeof storedReading>, 'mustGrow'>>
+
+/** Version 0.30.0 stored no `worst`. */
+export const readingFormat = json.converted(
+  storedReading,
+  ({ mustGrow: _mustGrow, worst, ...rest }): ReadingCheck => ({
+    ...rest,
+    worst: worst ?? rest.usual
+  }),
+  (check) => ({ ...check, mustGrow: false })
+)
 
 /** As long as a block of the baseline, with the default plan. */
 export const spanWindows = 12

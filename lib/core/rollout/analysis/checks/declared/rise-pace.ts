@@ -2,20 +2,26 @@
 import { SECOND } from '../../../../base/units.ts'
 import type { RisePace } from '../../../../records/node-pace.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
-import { samplesOf } from '../../baseline.ts'
-import type { Canary } from '../../driver.ts'
-import { hasMoved } from './progress-facts.ts'
-import type { ProgressCheck } from './progress-verdict.ts'
+import { samplesOf, type History } from '../../baseline.ts'
+import type { Analysis } from '../../analysis.ts'
+import type { Movements } from './movement.ts'
+import { hasMoved, type ProgressCheck } from './progress-facts.ts'
 import { spanOf, type DeclaredReading } from './readings.ts'
 import { briefSpanMs, usualProgress } from './usual-progress.ts'
 
 /** What an app is assumed to need to find its peers. */
 const findPeersMs = 15 * SECOND
 
+interface RiseRecord {
+  readonly movements?: Movements
+  readonly history: History
+  readonly attempt: { readonly release: string; readonly analysis: Analysis } | null
+}
+
 /** The pace of the running release's slowest reading that shows progress; null without one. */
 export function slowestRises(
   readings: readonly DeclaredReading[],
-  { movements, history, attempt }: Canary,
+  { movements, history, attempt }: RiseRecord,
   running: string
 ): RisePace | null {
   const isJudged = attempt?.release === running && attempt.analysis.state === 'measuring'

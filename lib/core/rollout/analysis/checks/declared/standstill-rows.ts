@@ -3,7 +3,7 @@
  * block height, has stopped on most nodes, or has yet to rise on this one. `standstill.ts` and
  * `missing-rise.ts` in `` compute the facts.
  */
-import type { Fault, Row } from '../../../../blame/blame.ts'
+import type { FaultRow } from '../../../../blame/blame.ts'
 
 export interface StandstillFacts {
   /** `at-planned-switch`: the old version had failed, or a hook had held the upgrade for a block height. */
@@ -17,10 +17,10 @@ export interface StandstillFacts {
 }
 
 /** While the new version serves. Only `continue` lets the rollout go on. */
-export const standstillRows: readonly (Row<
+export const standstillRows: readonly FaultRow<
   StandstillFacts,
   'continue' | 'test-previous' | 'wait'
-> & { readonly fault: Fault })[] = [
+>[] = [
   {
     name: 'standstill-before-rollout',
     when: { began: 'before-upgrades' },
@@ -80,9 +80,7 @@ export interface MissingRiseFacts {
 }
 
 /** While a reading that is declared as progress, and rose on the old version, has yet to rise on the new one. */
-export const missingRiseRows: readonly (Row<MissingRiseFacts, 'continue' | 'wait'> & {
-  readonly fault: Fault
-})[] = [
+export const missingRiseRows: readonly FaultRow<MissingRiseFacts, 'continue' | 'wait'>[] = [
   {
     name: 'rise-awaited',
     when: { began: 'since-upgrades', rollout: 'open', isExempt: false },

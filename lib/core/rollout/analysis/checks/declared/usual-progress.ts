@@ -5,19 +5,22 @@ import type { Sample } from '../../sample.ts'
 import { exp, ln } from '../../sequential-test.ts'
 import { changeOf, risesOf, type Movement, type Rises } from './movement.ts'
 import { meansOf } from './usual-readings.ts'
+import * as json from '../../../../records/json-format.ts'
 
-export interface UsualProgress {
+export const usualFormat = json.struct({
   /**
    * - `rising`: it has only ever risen, and often enough to wait for the next rise.
    * - `unproven`: it may be a height, but has risen too seldom to tell. It gives no pass without a rise.
    * - `constant`: a gauge that has hardly moved, with a value that a level can also have.
    */
-  readonly kind: 'rising' | 'unproven' | 'constant'
+  kind: json.oneOf('rising', 'unproven', 'constant'),
   /** The mean time between two rises, and the number of gaps behind that mean. */
-  readonly gapMs: number
-  readonly gaps: number
-  readonly longestPauseMs: number
-}
+  gapMs: json.number,
+  gaps: json.count,
+  longestPauseMs: json.number
+})
+
+export type UsualProgress = json.Infer<typeof usualFormat>
 
 /** A count of peers also rises after a start, so the value of a gauge helps to tell it from a height. */
 export const countMax = { usual: 100, ever: 10_000 }
@@ -51,7 +54,7 @@ export const falseAlarmOneIn = {
   watch: 5_000
 }
 
-interface Subject {
+interface RisingReading {
   readonly name: string
   readonly isGauge: boolean
   readonly isDeclared: boolean
@@ -60,7 +63,7 @@ interface Subject {
 
 /** Null if an undeclared reading does not only rise. `blocks` are the old version's. */
 export function usualProgress(
-  { name, isGauge, isDeclared, maxGapMs = Infinity }: Subject,
+  { name, isGauge, isDeclared, maxGapMs = Infinity }: RisingReading,
   movement: Movement,
   blocks: readonly Sample[]
 ): UsualProgress | null {

@@ -1,5 +1,5 @@
 /** Follows a reading that is clearly worse than before the upgrade, and tells the table of blame. */
-import { findRow, type Fault, type Row } from '../../../../blame/blame.ts'
+import { findRow, type FaultRow } from '../../../../blame/blame.ts'
 import { hasPassed, type Analysis } from '../../analysis.ts'
 import type { AnalysisContext } from '../../blame.ts'
 import type { WorseReading, DeclaredChecks } from './checks.ts'
@@ -96,12 +96,10 @@ export interface WorseReadingFacts {
   readonly isUntestable: boolean
 }
 
-export interface WorseReadingRow extends Row<
+export type WorseReadingRow = FaultRow<
   WorseReadingFacts,
   'compare' | 'continue' | 'test-previous' | 'hold'
-> {
-  readonly fault: Fault
-}
+>
 
 export const worseReadingRows: readonly WorseReadingRow[] = [
   {

@@ -84,11 +84,11 @@ export function addActivity(a: Activity, b: Activity): Activity {
   return activityOf(a.durationMs + b.durationMs, (measure) => a[measure] + b[measure])
 }
 
-type Readings = NonNullable<AppMeasurement['workers']>
+type WorkerMeasurements = NonNullable<AppMeasurement['workers']>
 
 export function activitiesBetween(
-  before: Readings,
-  after: Readings,
+  before: WorkerMeasurements,
+  after: WorkerMeasurements,
   durationMs: number
 ): Activities {
   const activities = new Map<string, Activity>()

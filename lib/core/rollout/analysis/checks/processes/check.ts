@@ -120,7 +120,7 @@ function isComparing({ outputs, activity }: Analysis): boolean {
   return outputs.length > 0 || activity !== null
 }
 
-interface ProcessFinding {
+interface Candidate {
   readonly signal: BlameSignal
   readonly text: string
   readonly hasEnded: boolean
@@ -171,7 +171,7 @@ function checkOutput(
 }
 
 /** Facts come before guesses. */
-function findingsOf(analysis: Analysis, settings: AnalysisSettings): readonly ProcessFinding[] {
+function findingsOf(analysis: Analysis, settings: AnalysisSettings): readonly Candidate[] {
   const { state, warmedUpMs, outputs, activity, question } = analysis
   // Requests that fail during a slow start print exceptions too.
   const isWarmingUp = state === 'measuring' && warmedUpMs === null

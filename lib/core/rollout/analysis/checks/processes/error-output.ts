@@ -5,7 +5,14 @@
 import { MINUTE } from '../../../../base/units.ts'
 import type { BlameSignal } from '../../../../blame/analysis-rows.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
-import { describeErrorRise, errorLineLimit, loadOf, type Usage } from '../../usage.ts'
+import {
+  describeErrorRise,
+  errorLineLimit,
+  loadOf,
+  addUsage,
+  noUsage,
+  type Usage
+} from '../../usage.ts'
 import * as json from '../../../../records/json-format.ts'
 
 /**
@@ -97,11 +104,9 @@ export function beginOutputChecks(
   includesMain: boolean
 ): readonly OutputCheck[] {
   if (blocks.length === 0 || blocks.some(({ errorLines }) => errorLines === null)) return []
-  const sum = (count: (block: Usage) => number): number =>
-    blocks.reduce((total, block) => total + count(block), 0)
-  const durationMs = sum((block) => block.durationMs)
-  const requests = sum((block) => block.requests)
-  const held = heldConnections(blocks)
+  const whole = blocks.reduce(addUsage, noUsage)
+  const { durationMs, openStreams: open, droppedStreams } = whole
+  const held = open < minOpen ? null : { open, dropRate: droppedStreams / durationMs }
   const applies = { errors: true, exceptions: !includesMain, connections: !!held, words: true }
   return outputKinds
     .filter((kind) => applies[kind])
@@ -112,9 +117,9 @@ export function beginOutputChecks(
       const rates = blocks.map((block) => all(block) / Math.max(block.durationMs, MINUTE))
       return restarted({
         ...source,
-        usualRate: sum((block) => countedLines(source, block)) / durationMs,
-        peakRate: Math.max(...rates, (2 * sum(all)) / durationMs),
-        usualLoad: kind === 'exceptions' ? loadOf({ requests, durationMs }) : null,
+        usualRate: countedLines(source, whole) / durationMs,
+        peakRate: Math.max(...rates, (2 * all(whole)) / durationMs),
+        usualLoad: kind === 'exceptions' ? loadOf(whole) : null,
         held: kind === 'connections' ? held : null,
         risenRate: 0,
         noisyStart: null
@@ -251,14 +256,6 @@ const minOpen = 3
 /** A version that holds this share of the usual connections refuses only some clients. */
 const heldShare = 1 / 4
 const dropRatio = 5
-
-/** `blocks` are those of the old version. Null if it held too few. */
-function heldConnections(blocks: readonly Usage[]): HeldConnections | null {
-  const open = Math.max(0, ...blocks.map(({ openStreams }) => openStreams))
-  const sum = (key: 'droppedStreams' | 'durationMs'): number =>
-    blocks.reduce((total, block) => total + block[key], 0)
-  return open < minOpen ? null : { open, dropRate: sum('droppedStreams') / sum('durationMs') }
-}
 
 /** Clients that have moved to another server do not count, since they do not try again here. */
 function unusualDrops(held: HeldConnections | null, usage: Usage): number {

@@ -17,10 +17,10 @@ import {
   leastMissingFailures
 } from './gross-failure.ts'
 import { addSamples, emptySample, type Sample } from '../../sample.ts'
-import type { Observation } from '../../sequential-test.ts'
+import type { LimitedShare } from '../../sequential-test.ts'
 import { isClearlyWorse, minBadRequests } from './signal.ts'
 import { regressedSignal, signalsOf } from './signals.ts'
-import { isAbove, type Tally } from '../../usual.ts'
+import { isAbove, type FailureCount } from '../../usual.ts'
 import { measure, watch } from './measuring.ts'
 import { describeRequestFinding } from './words.ts'
 import { isSameFinding } from '../../finding.ts'
@@ -170,7 +170,11 @@ function workingSince(worksSinceMs: number | null, analysis: Analysis): Analysis
 }
 
 /** `old` is what an unproven version was like before the switch. */
-function hasRecovered(now: Observation, regression: Observation, old: Observation | null): boolean {
+function hasRecovered(
+  now: LimitedShare,
+  regression: LimitedShare,
+  old: LimitedShare | null
+): boolean {
   const isNearerTo = (limit: number): boolean =>
     badShare(now) <= Math.sqrt(limit * badShare(regression))
   if (old === null || old.total === 0) return isNearerTo(regression.limit)
@@ -179,10 +183,10 @@ function hasRecovered(now: Observation, regression: Observation, old: Observatio
   return [now, regression].every((one) => !isAbove(tallyOf(one), tallyOf(old)))
 }
 
-function tallyOf({ bad, total }: Observation): Tally {
+function tallyOf({ bad, total }: LimitedShare): FailureCount {
   return { failed: bad, requests: total }
 }
 
-function badShare({ bad, total }: Observation): number {
+function badShare({ bad, total }: LimitedShare): number {
   return bad / total
 }

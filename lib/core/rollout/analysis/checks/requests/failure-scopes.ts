@@ -5,13 +5,13 @@ import { minRequests } from '../../../plan/analysis-settings.ts'
 import { isUserRoute } from '../../routes.ts'
 import { emptyRoute, type Sample } from '../../sample.ts'
 import { minBadRequests, tolerated, type Margins } from './signal.ts'
-import { addTallies, noTally, outageShare, type Tally } from '../../usual.ts'
+import { addTallies, noTally, outageShare, type FailureCount } from '../../usual.ts'
 
 /**
  * A scope is the name of a path, `allRoutes`, or `unmatchedRoute` for all routes together with the paths
  * that have never worked.
  */
-export type Tallies = ReadonlyMap<string, Tally>
+export type Tallies = ReadonlyMap<string, FailureCount>
 
 export const allRoutes = 'all'
 
@@ -24,7 +24,7 @@ export function isPath(scope: string): boolean {
  * and a stream or a plain connection that breaks has had no server error, so those are left out.
  */
 export function errorsByPath({ routes }: Sample): Tallies {
-  const tallies = new Map<string, Tally>()
+  const tallies = new Map<string, FailureCount>()
   const add = (name: string, failed: number, others: number): void => {
     if (failed + others <= 0 || !isUserRoute(name) || /^(?:TCP|TLS) /.test(name)) return
     tallies.set(
@@ -68,7 +68,7 @@ export function errorsAfter(baseline: Sample, sample: Sample): Tallies {
 
 const usualErrors = memoize((baseline: Sample) => errorsAfter(baseline, baseline))
 
-export function usualTally(baseline: Sample, scope: string): Tally {
+export function usualTally(baseline: Sample, scope: string): FailureCount {
   return usualErrors(baseline).get(scope) ?? noTally
 }
 
@@ -81,7 +81,7 @@ export function expectedErrors(baseline: Sample, tallies: Tallies): number {
 }
 
 /** A few requests show little. */
-function usualShare({ failed, requests }: Tally): number {
+function usualShare({ failed, requests }: FailureCount): number {
   return failed / Math.max(minRequests, requests)
 }
 
@@ -100,7 +100,7 @@ export const leastMargins: Margins = { ratio: 2, absolute: 0 }
 
 /** Those shares for one scope, with its usual failures. `mixShare` is usual for the present mix of routes. */
 export function limitsOf(
-  tally: Tally,
+  tally: FailureCount,
   scope: string,
   margins = leastMargins,
   mixShare = 0
@@ -120,7 +120,11 @@ export function limitsOf(
 }
 
 /** The errors beyond those that the baseline's version would have given. */
-export function addedErrors({ failed, requests }: Tally, baseline: Sample, scope: string): number {
+export function addedErrors(
+  { failed, requests }: FailureCount,
+  baseline: Sample,
+  scope: string
+): number {
   return Math.max(0, failed - Math.floor(usualShare(usualTally(baseline, scope)) * requests))
 }
 

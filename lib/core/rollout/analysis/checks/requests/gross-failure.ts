@@ -33,7 +33,14 @@ import {
   type Sample
 } from '../../sample.ts'
 import { minBadRequests, type Signal } from './signal.ts'
-import { addTallies, noTally, isAbove, outageShare, minRise, type Tally } from '../../usual.ts'
+import {
+  addTallies,
+  noTally,
+  isAbove,
+  outageShare,
+  minRise,
+  type FailureCount
+} from '../../usual.ts'
 import { PPM } from '../../../../base/units.ts'
 import * as json from '../../../../records/json-format.ts'
 
@@ -85,8 +92,8 @@ export const grossFormat = json.struct({
 
 export type GrossCheck = json.Infer<typeof grossFormat>
 
-type WindowTally = Pick<Streak, keyof Tally | 'expected'>
-type Entry = readonly [scope: string, streak: Streak]
+type WindowTally = Pick<Streak, keyof FailureCount | 'expected'>
+type ScopedStreak = readonly [scope: string, streak: Streak]
 
 const minFailures = 20
 /** A window with more failures than this share began after the onset. */
@@ -243,7 +250,7 @@ function shareOf({ failed, requests } = noTally): number {
 }
 
 function limitsFor(
-  [scope, { expected, requests }]: Entry,
+  [scope, { expected, requests }]: ScopedStreak,
   { baseline, gross }: Analysis
 ): ReturnType<typeof limitsOf> {
   return limitsOf(
@@ -255,7 +262,7 @@ function limitsFor(
 }
 
 /** Up to 1. The time for which a failure must last is divided by it, so that the harm is the same. */
-function urgencyOf([scope, streak]: Entry, analysis: Analysis): number {
+function urgencyOf([scope, streak]: ScopedStreak, analysis: Analysis): number {
   const { usual, urgent } = limitsFor([scope, streak], analysis)
   return Math.min(1, (shareOf(streak) - usual) / (urgent - usual))
 }
@@ -303,25 +310,25 @@ function failuresOf({ failed, earlier }: Streak): number {
   return failed + earlier
 }
 
-function newFailuresOf([scope, streak]: Entry, { baseline }: Analysis): number {
+function newFailuresOf([scope, streak]: ScopedStreak, { baseline }: Analysis): number {
   return streak.earlier + addedErrors(streak, baseline, scope)
 }
 
-function isFailing([scope, streak]: Entry, failures: number, analysis: Analysis): boolean {
+function isFailing([scope, streak]: ScopedStreak, failures: number, analysis: Analysis): boolean {
   const isBeyond = shareOf(streak) > limitsFor([scope, streak], analysis).least
   return isBeyond && newFailuresOf([scope, streak], analysis) >= failures
 }
 
 /** All routes first, and then a path, which can be named. */
-function streaksOf(analysis: Analysis): readonly Entry[] {
+function streaksOf(analysis: Analysis): readonly ScopedStreak[] {
   const { gross, state } = analysis
   if (!gross?.streaks.size || (state !== 'measuring' && !hasPassed(analysis))) return []
-  const rank = ([scope]: Entry): number => (scope === allRoutes ? 0 : isPath(scope) ? 1 : 2)
+  const rank = ([scope]: ScopedStreak): number => (scope === allRoutes ? 0 : isPath(scope) ? 1 : 2)
   return [...gross.streaks].toSorted((a, b) => rank(a) - rank(b))
 }
 
 /** The gross failures that go on, however briefly they have lasted. */
-function grossFailures(analysis: Analysis): readonly Entry[] {
+function grossFailures(analysis: Analysis): readonly ScopedStreak[] {
   return streaksOf(analysis).filter(
     (one) => isFailing(one, minFailures, analysis) && one[1].recovered === 0
   )
@@ -335,9 +342,9 @@ export function dueFailure(
   analysis: Analysis,
   { hasRegressed, isConfirmed }: AnalysisWindow & { readonly hasRegressed: boolean },
   settings: AnalysisSettings
-): Entry | null {
+): ScopedStreak | null {
   const { windowMs } = settings
-  const isDue = ([scope, streak]: Entry): boolean => {
+  const isDue = ([scope, streak]: ScopedStreak): boolean => {
     const { onsetMs, lastMs } = streak
     // Timers are not exact, so the limits lie between two windows.
     if (lastMs < warmUpMs(analysis, streak, settings) + windowMs / 2) return false
@@ -473,7 +480,11 @@ export function resemblesOutage(analysis: Analysis, settings: AnalysisSettings):
  * Makes a gross failure of `before` the finding. If `judged`, which follows from the same window, has
  * already regressed in another check, that finding stays.
  */
-export function withGrossFinding(before: Analysis, failure: Entry, judged: Analysis): Analysis {
+export function withGrossFinding(
+  before: Analysis,
+  failure: ScopedStreak,
+  judged: Analysis
+): Analysis {
   if (before.gross === null) return judged
   const [failing, { onsetMs }] = failure
   const { sample } = before.gross
@@ -515,7 +526,7 @@ export function grossSignal(analysis: Analysis): Signal | null {
   const { scope } = gross.found
   // Clients may ask for a new page only while the release links to it.
   const isServed = !isPath(scope) || hasSucceededOn(baseline, scope)
-  const tallyIn = (sample: Sample): Tally => {
+  const tallyIn = (sample: Sample): FailureCount => {
     const own = errorsAfter(baseline, sample).get(scope) ?? noTally
     const all = [...errorsByPath(sample).values()].reduce(addTallies, noTally)
     return isServed ? own : { failed: own.failed, requests: all.requests }

@@ -24,7 +24,7 @@ import {
   onsetWeight,
   updateEvidence,
   isNearLimit,
-  type Observation
+  type LimitedShare
 } from '../../sequential-test.ts'
 import {
   minRequests,
@@ -118,11 +118,11 @@ export function measure(
   // Keep-alive connections stay on the old version until it is drained, so the period starts then.
   if (!isSplit && window.old.requests > 0 && isEmpty(window.new)) return before
   const signals = signalsOf(before, settings)
-  const observe = (signal: Signal): Observation =>
+  const observe = (signal: Signal): LimitedShare =>
     signal.observe(window.new, isSplit ? window.old : undefined)
   const current = endWarmUp(before, signals, observe, settings)
   const gross = current.attempt > 1 ? grossShare.retry : grossShare.first
-  const counted = (signal: Signal): Observation | null => {
+  const counted = (signal: Signal): LimitedShare | null => {
     if (current.warmedUpMs !== null || signal.duringWarmUp === 'all') return observe(signal)
     if (signal.duringWarmUp === 'nothing') return null
     const observed = observe(signal)
@@ -167,7 +167,7 @@ function sinceOnset(analysis: Analysis): Analysis {
 function endWarmUp(
   analysis: Analysis,
   signals: readonly Signal[],
-  observe: (signal: Signal) => Observation,
+  observe: (signal: Signal) => LimitedShare,
   settings: AnalysisSettings
 ): Analysis {
   const { warmedUpMs, elapsedMs, attempt, lastingFinding, canary } = analysis
@@ -205,7 +205,7 @@ function endWarmUp(
 }
 
 /** A window with a few requests, most of them bad, does not show that a bad start is over. */
-function isTooFew({ route }: Signal, { bad, total }: Observation): boolean {
+function isTooFew({ route }: Signal, { bad, total }: LimitedShare): boolean {
   return route === null && bad < minBadRequests && 2 * bad >= total
 }
 
@@ -213,7 +213,7 @@ function isTooFew({ route }: Signal, { bad, total }: Observation): boolean {
 function addWindow(
   { evidence, windows, state }: Analysis,
   signals: readonly Signal[],
-  observe: (signal: Signal) => Observation | null,
+  observe: (signal: Signal) => LimitedShare | null,
   maxLogRatio?: number
 ): Analysis['evidence'] {
   let next: Map<string, number> | null = null
@@ -278,7 +278,7 @@ function hasPassedElsewhere(
 /** One of many routes or nodes often exceeds its limit by chance, so it must do so clearly. */
 function exceedsLimit(
   { finding, route }: Signal,
-  observed: Observation,
+  observed: LimitedShare,
   isOneOfMany: boolean
 ): boolean {
   if (!isBeyondLimit(observed)) return false
@@ -383,7 +383,7 @@ export function watch(
   const signals = signalsFor(before.baseline, settings, slack)
   const windows = before.windows + 1
   const maxLogRatio = watchMaxLogRatio * Math.min(1, durationMs / settings.watchWindowMs)
-  const observe = (signal: Signal): Observation => signal.observe(sample)
+  const observe = (signal: Signal): LimitedShare => signal.observe(sample)
   const evidence = addWindow(before, signals, observe, maxLogRatio)
   const isCalm = evidence.size === 0
   const recent = isCalm ? emptySample : addSamples(before.recent, sample)

@@ -7,14 +7,15 @@ import { unmatchedRoute, type RouteCounts } from '../../../../records/measuremen
 import { countAbove, countFrom, cutoffAt, interpolatedMs } from '../../histogram.ts'
 import { failsAfterAnswering, hasWorked, isUserRoute, lostOf, tallyOf } from '../../routes.ts'
 import { requestsOf, routeMsOf, type Sample } from '../../sample.ts'
-import { upperBound, type Observation } from '../../sequential-test.ts'
+import { upperBound, type LimitedShare } from '../../sequential-test.ts'
 import {
   limitBeside,
   noObservation,
   tolerated,
   widened,
   overAllRoutes,
-  type Counts,
+  rateSignal,
+  type BadShare,
   type Margins,
   type Signal
 } from './signal.ts'
@@ -47,7 +48,7 @@ interface Kind {
   readonly single: ReadonlyMap<string, Rule>
 }
 
-type Entry = readonly [name: string, counts: RouteCounts]
+type NamedRoute = readonly [name: string, counts: RouteCounts]
 type Counter = (route: RouteCounts) => number
 
 /** The successes that a route needs for signals of its own. */
@@ -103,29 +104,22 @@ function newPathSignals(
   const { failed: count, requests } = tallyOf(baseline, unmatchedRoute)
   if (requests < minRequests) return []
   const limit = limitOf(count, requests, margins)
-  const countsOf = (sample: Sample): Counts => {
+  const countsOf = (sample: Sample): BadShare => {
     const { failed: bad, requests: total } = tallyOf(sample, unmatchedRoute)
     const added = [...(hasNewRoutes ? sample.routes : [])]
       .filter(([name]) => isUserRoute(name) && !baseline.routes.has(name))
       .reduce((sum, [, route]) => sum + lostOf(route), 0)
     return { bad: Math.min(total, bad + added), total }
   }
-  const observe: Signal['observe'] = (sample, control) => ({
-    ...countsOf(sample),
-    limit: control === undefined ? limit : limitBeside(countsOf(control), limit, margins)
-  })
-  const names = overAllRoutes({ kind: 'new-paths' })
-  return limit < 1
-    ? [{ ...names, odds: 2, duringWarmUp: 'gross', hasData: () => false, observe }]
-    : []
+  return limit < 1 ? [rateSignal({ kind: 'new-paths' }, countsOf, limit, margins)] : []
 }
 
 const answered: Counter = ({ successes, failures }) => successes + failures
 const failed: Counter = ({ failures }) => failures
 
 /** Requests for new and rare routes are held to the error rate of all routes. */
-function errorKind(all: readonly Entry[], margins: Margins): Kind {
-  const isKnown = ([, route]: Entry): boolean => requestsOf(route) >= minOwnSuccesses
+function errorKind(all: readonly NamedRoute[], margins: Margins): Kind {
+  const isKnown = ([, route]: NamedRoute): boolean => requestsOf(route) >= minOwnSuccesses
   const broken = all.filter((entry) => isKnown(entry) && !hasWorked(entry[1]))
   const others = all.filter((entry) => !broken.includes(entry))
   const { rules, fallback } = pooledRateRules(others, failed, answered, margins)
@@ -141,7 +135,7 @@ function errorKind(all: readonly Entry[], margins: Margins): Kind {
 
 const refused: Counter = ({ refusals }) => refusals
 
-function refusalKind(working: readonly Entry[], baseline: Sample, errors: Margins): Kind {
+function refusalKind(working: readonly NamedRoute[], baseline: Sample, errors: Margins): Kind {
   const margins = routeMargins(errors, 0.25)
   const unlessSteady = (rules: Kind['pooled']): ReadonlyMap<string, Rule> =>
     new Map(
@@ -162,7 +156,7 @@ function refusalKind(working: readonly Entry[], baseline: Sample, errors: Margin
 
 const waited: Counter = ({ unanswered }) => unanswered
 
-function unansweredKind(working: readonly Entry[], errors: Margins): Kind {
+function unansweredKind(working: readonly NamedRoute[], errors: Margins): Kind {
   const margins = routeMargins(errors, 0.05)
   return {
     finding: { kind: 'unanswered' },
@@ -182,7 +176,7 @@ function routeMargins(errors: Margins, leastShare: number): Margins {
  * leaves out the routes that are clearly worse than the rest, as in an incident.
  */
 function pooledRateRules(
-  entries: readonly Entry[],
+  entries: readonly NamedRoute[],
   bad: Counter,
   total: Counter,
   margins: Margins
@@ -212,7 +206,7 @@ function pooledRateRules(
 }
 
 function singleRateRules(
-  entries: readonly Entry[],
+  entries: readonly NamedRoute[],
   bad: Counter,
   total: Counter,
   margins: Margins
@@ -245,7 +239,7 @@ const inHistogram: Counter = ({ latency }) => countFrom(latency, 0)
 
 /** A quantile is within its margins if at most 1 − quantile of the successes take longer. */
 function latencyKind(
-  working: readonly Entry[],
+  working: readonly NamedRoute[],
   { quantile, minCount, relative, absolute }: (typeof quantiles)[number],
   latency: Margins
 ): Kind {
@@ -287,7 +281,7 @@ function hasPooledRules({ pooled }: Kind): boolean {
 function pooledSignal(kind: Kind, ignoresNewRoutes: boolean): Signal {
   const { finding, duringWarmUp, pooled } = kind
   const unlisted = ignoresNewRoutes ? undefined : kind.unlisted
-  const observe = (sample: Sample, control?: Sample): Observation => {
+  const observe = (sample: Sample, control?: Sample): LimitedShare => {
     let bad = 0
     let total = 0
     let allowed = 0
@@ -327,7 +321,7 @@ function observeRoute(
   counts: RouteCounts,
   { durationMs }: Sample,
   control: RouteCounts | undefined
-): Observation {
+): LimitedShare {
   const total = rule.total(counts)
   const bad = Math.min(total, rule.bad(counts, durationMs))
   if (control === undefined) return { bad, total, limit: rule.limit }

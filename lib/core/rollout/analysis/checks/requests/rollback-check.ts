@@ -8,7 +8,7 @@ import type { Analysis } from '../../analysis.ts'
 import { hasWorked, isUserRoute, lostOf, sumRoutes, userTally, tallyOf } from '../../routes.ts'
 import type { Sample } from '../../sample.ts'
 import { allRoutes, limitsOf } from './failure-scopes.ts'
-import { addTallies, isAbove, minRise, noTally, type Tally } from '../../usual.ts'
+import { addTallies, isAbove, minRise, noTally, type FailureCount } from '../../usual.ts'
 
 export type RollbackCheck =
   | { readonly kind: 'works' | 'pending' }
@@ -70,7 +70,7 @@ function failsMost({ failed, requests }: { failed: number; requests: number }): 
   return 2 * failed > requests
 }
 
-function count(names: readonly string[], samples: readonly Sample[]): Tally {
+function count(names: readonly string[], samples: readonly Sample[]): FailureCount {
   const sum = sumRoutes(
     samples.flatMap(({ routes }) => names.flatMap((name) => routes.get(name) ?? []))
   )

@@ -1,6 +1,6 @@
 /** A signal expresses one aspect of a version as a share of bad observations with a limit. */
 import type { Sample } from '../../sample.ts'
-import { isClearlyBeyond, type Observation } from '../../sequential-test.ts'
+import { isClearlyBeyond, type LimitedShare } from '../../sequential-test.ts'
 import { findingName, isSameFinding, type Finding } from '../../finding.ts'
 
 export interface Signal {
@@ -17,7 +17,7 @@ export interface Signal {
   /** Whether a sample is large enough to pass a version. */
   readonly hasData: (sample: Sample) => boolean
   /** `control` is what the old version did at the same time, under a split. */
-  readonly observe: (sample: Sample, control?: Sample) => Observation
+  readonly observe: (sample: Sample, control?: Sample) => LimitedShare
 }
 
 export interface Margins {
@@ -25,13 +25,13 @@ export interface Margins {
   readonly absolute: number
 }
 
-export type Counts = Pick<Observation, 'bad' | 'total'>
+export type BadShare = Pick<LimitedShare, 'bad' | 'total'>
 
 /** Fewer failed or slow requests than this are often chance. */
 export const minBadRequests = 3
-export const noObservation: Observation = { bad: 0, total: 0, limit: 0.5 }
+export const noObservation: LimitedShare = { bad: 0, total: 0, limit: 0.5 }
 
-export function isClearlyWorse(observed: Observation): boolean {
+export function isClearlyWorse(observed: LimitedShare): boolean {
   return observed.bad >= minBadRequests && isClearlyBeyond(observed)
 }
 
@@ -50,7 +50,7 @@ export function widened({ ratio, absolute }: Margins, relative: number, times: n
  * version is held to those instead, so what affects both is no regression. The limit never falls:
  * the few requests of one window cannot show that a rare event has become rarer.
  */
-export function limitBeside(control: Counts, limit: number, margins: Margins): number {
+export function limitBeside(control: BadShare, limit: number, margins: Margins): number {
   const { bad, total } = control
   if (total === 0 || (bad < minBadRequests && !isClearlyBeyond({ bad, total, limit }))) return limit
   return Math.min(1, Math.max(limit, tolerated(bad / total, margins)))
@@ -58,6 +58,26 @@ export function limitBeside(control: Counts, limit: number, margins: Margins): n
 
 export function overAllRoutes(finding: Finding): Pick<Signal, 'finding' | 'route' | 'key'> {
   return { finding, route: null, key: findingName(finding) }
+}
+
+/** A signal for one share of bad observations, which by itself passes no version. */
+export function rateSignal(
+  finding: Finding,
+  count: (sample: Sample) => BadShare,
+  limit: number,
+  margins: Margins
+): Signal {
+  const observe: Signal['observe'] = (sample, control) => ({
+    ...count(sample),
+    limit: control === undefined ? limit : limitBeside(count(control), limit, margins)
+  })
+  return {
+    ...overAllRoutes(finding),
+    odds: 2,
+    duringWarmUp: 'gross',
+    hasData: () => false,
+    observe
+  }
 }
 
 export function signalFor(

@@ -3,22 +3,21 @@ import { PPM } from '../../../../base/units.ts'
 import type { MetricSpec } from '../../../plan/gate-extensions.ts'
 import { requestSignals } from './request-signals.ts'
 import { readingsOf, type Sample } from '../../sample.ts'
-import { upperBound, z99, isBeyondLimit, type Observation } from '../../sequential-test.ts'
+import { upperBound, z99, isBeyondLimit, type LimitedShare } from '../../sequential-test.ts'
 import { minRequests, type AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import {
-  limitBeside,
   noObservation,
   tolerated,
   widened,
   overAllRoutes,
-  type Counts,
-  type Margins,
+  rateSignal,
+  type BadShare,
   type Signal
 } from './signal.ts'
 import type { Analysis } from '../../analysis.ts'
 import { grossSignal } from './gross-failure.ts'
 import { blameKindOf } from '../../blame.ts'
-import { isSameFinding, metricFinding, type Finding } from '../../finding.ts'
+import { isSameFinding, metricFinding } from '../../finding.ts'
 
 const minReadings = 12
 
@@ -66,11 +65,18 @@ function metricSignal(baseline: Sample, spec: MetricSpec, settings: AnalysisSett
   const { count, sum, sumOfSquares } = readings(baseline)
   if (spec.kind === 'rate' && spec.bad === 'up' && sumOfSquares <= sum && 2 * sum < count) {
     const absolute = (margin ?? settings.errorMarginPpm) / PPM
-    const counts = (sample: Sample): Counts => {
+    const counts = (sample: Sample): BadShare => {
       const { sum: bad, count: total } = readings(sample)
       return { bad: Math.max(0, Math.min(bad, total)), total }
     }
-    return rateSignal(finding, baseline, counts, { ratio, absolute })
+    const { bad, total } = counts(baseline)
+    const limit = Math.min(1, tolerated(upperBound(bad / total, total), { ratio, absolute }))
+    const hasData = (sample: Sample): boolean => limit < 1 && counts(sample).total >= minRequests
+    return {
+      ...rateSignal(finding, counts, limit, { ratio, absolute }),
+      duringWarmUp: 'all',
+      hasData
+    }
   }
   const sign = spec.bad === 'up' ? 1 : -1
   const mean = (sample: Sample): number => (sign * readings(sample).sum) / readings(sample).count
@@ -88,28 +94,6 @@ function metricSignal(baseline: Sample, spec: MetricSpec, settings: AnalysisSett
       return Number.isNaN(excess)
         ? noObservation
         : { bad: excess > 0 ? 1 : 0, total: 1, limit: 0.5 }
-    }
-  }
-}
-
-function rateSignal(
-  finding: Finding,
-  baseline: Sample,
-  count: (sample: Sample) => Counts,
-  margins: Margins
-): Signal {
-  const old = count(baseline)
-  const rate = upperBound(old.bad / old.total, old.total)
-  const limit = Math.min(1, tolerated(rate, margins))
-  return {
-    ...overAllRoutes(finding),
-    odds: 2,
-    duringWarmUp: 'all',
-    hasData: (sample) => limit < 1 && count(sample).total >= minRequests,
-    observe: (sample, control) => {
-      const { bad, total } = count(sample)
-      if (control === undefined) return { bad, total, limit }
-      return { bad, total, limit: limitBeside(count(control), limit, margins) }
     }
   }
 }
@@ -144,7 +128,7 @@ export function regressedSignal(analysis: Analysis, settings: AnalysisSettings):
 }
 
 /** A signal over the whole attempt. */
-export function overall(signal: Signal, { method, canary, control }: Analysis): Observation {
+export function overall(signal: Signal, { method, canary, control }: Analysis): LimitedShare {
   return signal.observe(canary, method === 'split' ? control : undefined)
 }
 

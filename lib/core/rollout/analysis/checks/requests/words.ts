@@ -16,7 +16,7 @@ import { minBadRequests } from './signal.ts'
 import { isGrpcServerFault } from '../../../../records/grpc-status.ts'
 import { describeRegression, findingName, type Finding } from '../../finding.ts'
 import { figure } from '../../usage.ts'
-import type { Tally } from '../../usual.ts'
+import type { FailureCount } from '../../usual.ts'
 
 type Count = 'failures' | 'unanswered' | 'refusals'
 type Measure = { readonly name: string } & (
@@ -69,7 +69,7 @@ function figuresOf(analysis: Analysis, finding: Finding): readonly string[] {
   )
 }
 
-const percent = ({ failed, requests }: Tally): number => (100 * failed) / requests
+const percent = ({ failed, requests }: FailureCount): number => (100 * failed) / requests
 
 /** `route` is null for all routes of users. */
 function countsOn({ routes }: Sample, route: string | null): RouteCounts {
