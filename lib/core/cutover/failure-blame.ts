@@ -1,8 +1,13 @@
 /** Computes the facts about a failed process, and asks the table of blame. */
 import { unreachable } from '../base/assert.ts'
 import { MINUTE, SECOND } from '../base/units.ts'
-import type { AttemptFacts, AttemptRow } from '../blame/attempt-rows.ts'
-import { judgeAttempt, noAttempts, type Attempts } from '../blame/attempts.ts'
+import {
+  judgeAttempt,
+  noAttempts,
+  type AttemptFacts,
+  type AttemptRow,
+  type Attempts
+} from '../blame/attempts.ts'
 import { findRow, type Decision } from '../blame/blame.ts'
 import { memberProbeRows, ownRollbackRows } from '../blame/other-rows.ts'
 import { processRows, type ProcessFacts, type ProcessRow } from '../blame/process-rows.ts'

@@ -11,9 +11,8 @@ import {
   slowStartMs
 } from '../rollout/analysis/checks/processes/idle-workers.ts'
 import { isMeasurable } from '../rollout/analysis/checks/requests/measuring.ts'
-import { userOutcomes } from '../rollout/analysis/routes.ts'
-import { minBadRequests } from '../rollout/analysis/checks/requests/signal.ts'
-import type { Sample } from '../rollout/analysis/sample.ts'
+import { userOutcomes, type Sample } from '../rollout/analysis/sample.ts'
+import { minBadRequests } from '../rollout/analysis/checks/requests/request-signals.ts'
 import type { AnalysisSettings } from '../rollout/plan/analysis-settings.ts'
 import { isFailingGrossly } from '../rollout/analysis/checks/requests/gross-failure.ts'
 

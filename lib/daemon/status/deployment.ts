@@ -4,7 +4,7 @@ import type { UncleanStopsView } from '../../core/cutover/edges/unclean-stops.ts
 import type { ReportedFailure } from '../../core/records/failure-report.ts'
 import type { Probe } from '../../core/records/ota-json/probes.ts'
 import { mainProcess } from '../../core/records/ota-json/process-names.ts'
-import type { LocalProcess } from '../../core/rollout/analysis/coverage.ts'
+import type { LocalProcess } from '../../core/rollout/analysis/view.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import { limitsWarning } from '../../host/container/cgroups.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'

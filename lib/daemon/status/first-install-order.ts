@@ -1,7 +1,7 @@
 /** Tells a node of the others' release commands, so that those of a new fleet run one at a time. */
 import { compare, equal, type Bytes } from '../../core/base/bytes.ts'
 import { isWithdrawn, type Reporter } from '../../core/evidence/reports/reporter.ts'
-import type { OtherCommands } from '../../core/blame/release-command-evidence.ts'
+import type { OtherCommands } from '../../core/blame/release-command-rows.ts'
 import type { CommandPhase } from '../../host/deploy/install/release-command.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'

@@ -1,7 +1,7 @@
 /** Implements `Publisher.status`, `widen`, `abort` and `rollback`. */
 import { toText } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import { isFleetFailing } from '../../core/rollout/analysis/checks/requests/rollback-check.ts'
+import { isFleetFailing } from '../../core/rollout/analysis/checks/requests/failure-scopes.ts'
 import { toLine } from '../../core/trust/z32-file.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import { encodeDraftRequest, type Draft } from '../drafts/request.ts'

@@ -5,8 +5,13 @@ import {
   unansweredAfterMs,
   type RouteCounts
 } from '../../core/records/measurement.ts'
-import { addHistograms, countFrom, type Histogram } from '../../core/rollout/analysis/histogram.ts'
-import { emptySample, type Sample } from '../../core/rollout/analysis/sample.ts'
+import {
+  addHistograms,
+  countFrom,
+  emptySample,
+  type Histogram,
+  type Sample
+} from '../../core/rollout/analysis/sample.ts'
 import { randomFor, randomStreams, SeededRandom } from './random.ts'
 import type { RouteModel } from './workloads.ts'
 

@@ -69,11 +69,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   'reading-keeps-pass': {
     description: 'a reading that has become worse does not suspend the pass',
     edits: [
-      [
-        'core/rollout/analysis/checks/declared/worse-reading.js',
-        'isClearlyWorse(one, seen)',
-        'false'
-      ]
+      ['core/rollout/analysis/checks/declared/observe.js', 'isClearlyWorse(one, seen)', 'false']
     ],
     search: 'readings'
   },
@@ -164,7 +160,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'usual-errors-are-outage': {
     description: 'a test of the old version never gives a node its baseline',
-    edits: [['core/blame/attempt-rows.js', 'hasUsualErrors: true', 'hasUsualErrors: []']],
+    edits: [['core/blame/attempts.js', 'hasUsualErrors: true', 'hasUsualErrors: []']],
     search: 'usual-errors'
   },
   'own-stages-unwatched': {
@@ -181,9 +177,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'gross-all-test': {
     description: 'every member tests the old version in an outage',
-    edits: [
-      ['core/rollout/analysis/checks/requests/gross-check.js', "row.action === 'wait'", 'false']
-    ],
+    edits: [['core/rollout/analysis/checks/requests/check.js', "row.action === 'wait'", 'false']],
     search: 'gross'
   },
   'gross-keeps-pass': {
@@ -223,7 +217,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'incident-ignored': {
     description: 'a release is compared with the time before an incident that goes on',
-    edits: [['core/rollout/analysis/survey.js', 'risen.size === 0', 'true']],
+    edits: [['core/rollout/analysis/baseline.js', 'risen.size === 0', 'true']],
     search: 'clients'
   },
   'back-to-worse': {

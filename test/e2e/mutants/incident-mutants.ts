@@ -44,7 +44,7 @@ export const incidentMutants: Readonly<Record<string, Mutant>> = {
   },
   'stays-on-broken-old': {
     description: 'after an outage, a node waits on an old version that a migration has broken',
-    edits: [['core/blame/attempt-rows.js', 'mayHaveBrokenOld: true', 'signal: []']],
+    edits: [['core/blame/attempts.js', 'mayHaveBrokenOld: true', 'signal: []']],
     search: 'incidents'
   }
 }

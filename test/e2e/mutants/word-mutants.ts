@@ -36,7 +36,7 @@ export const wordMutants: Readonly<Record<string, Mutant>> = {
     'null'
   ]),
   'slow-called-fine': mutant('a slow route is called no regression', [
-    'core/rollout/analysis/progress.js',
+    'core/rollout/analysis/view.js',
     '.find(isWorse)',
     '.find(() => false)'
   ]),

@@ -2,14 +2,13 @@
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
-import { checksOf } from '../../../lib/core/rollout/analysis/coverage.ts'
+import { analysisView, checksOf } from '../../../lib/core/rollout/analysis/view.ts'
 import { declaredReadings } from '../../../lib/core/rollout/analysis/checks/declared/checks.ts'
-import { slowestRises } from '../../../lib/core/rollout/analysis/checks/declared/rise-pace.ts'
 import {
   declaredProblem,
+  slowestRises,
   standstillBlock
 } from '../../../lib/core/rollout/analysis/checks/declared/text.ts'
-import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
 import { daemonFormat } from '../../support/core/analysis.ts'
 import { counter, PeerFleet, withProgress, type World } from '../../support/daemon/peer-fleet.ts'
 import { chain } from '../../support/daemon/reading-worlds.ts'

@@ -1,8 +1,8 @@
 /** A chain that stands still on all nodes, on members that run the real analysis and protocol. */
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import { attemptRows } from '../../../lib/core/blame/attempt-rows.ts'
-import { standstillRows } from '../../../lib/core/rollout/analysis/checks/declared/standstill-rows.ts'
+import { attemptRows } from '../../../lib/core/blame/attempts.ts'
+import { standstillRows } from '../../../lib/core/rollout/analysis/checks/declared/standstill.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
 import {
   declaredProblem,

@@ -1,16 +1,16 @@
 /** All parts of the table of blame, and the relations between their rows. */
 import { analysisRows } from '../../../lib/core/blame/analysis-rows.ts'
-import { attemptRows } from '../../../lib/core/blame/attempt-rows.ts'
+import { attemptRows } from '../../../lib/core/blame/attempts.ts'
 import { cutOffRows } from '../../../lib/core/rollout/analysis/checks/cut-off.ts'
 import { machineRows } from '../../../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../../../lib/core/blame/other-rows.ts'
 import { processRows } from '../../../lib/core/blame/process-rows.ts'
-import { worseReadingRows } from '../../../lib/core/rollout/analysis/checks/declared/worse-reading.ts'
+import { worseReadingRows } from '../../../lib/core/rollout/analysis/checks/declared/observe.ts'
 import { releaseCommandRows } from '../../../lib/core/blame/release-command-rows.ts'
 import {
   missingRiseRows,
   standstillRows
-} from '../../../lib/core/rollout/analysis/checks/declared/standstill-rows.ts'
+} from '../../../lib/core/rollout/analysis/checks/declared/standstill.ts'
 import { turnRows } from '../../../lib/core/blame/turn-rows.ts'
 
 export interface Row {

@@ -4,7 +4,7 @@ import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { analysisSettings } from '../../../lib/core/rollout/plan/analysis-settings.ts'
 import { observeTraffic } from '../../../lib/core/rollout/analysis/driver.ts'
-import { checkRollback } from '../../../lib/core/rollout/analysis/checks/requests/rollback-check.ts'
+import { checkRollback } from '../../../lib/core/rollout/analysis/checks/requests/failure-scopes.ts'
 import {
   beginTrialAnalysis,
   trialOutcome,

@@ -19,7 +19,7 @@ import { awaitsOldVersion, retryAtOnce } from '../../../lib/core/rollout/analysi
 import {
   noMovements,
   type Movements
-} from '../../../lib/core/rollout/analysis/checks/declared/movement.ts'
+} from '../../../lib/core/rollout/analysis/checks/declared/usual-progress.ts'
 import {
   abstains,
   type UnreadMetric

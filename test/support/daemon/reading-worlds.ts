@@ -1,6 +1,6 @@
 /** Models of a chain and of downloads, for `PeerFleet`. Each reading stands for ten seconds. */
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import type { Movements } from '../../../lib/core/rollout/analysis/checks/declared/movement.ts'
+import type { Movements } from '../../../lib/core/rollout/analysis/checks/declared/usual-progress.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { counter, metric, type Member, type World } from './peer-fleet.ts'
 

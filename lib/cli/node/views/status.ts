@@ -1,6 +1,6 @@
 import { escapeText, formatTable, pluralize, shellQuote } from '../../../core/base/format-text.ts'
 import { describeChecks } from '../../../core/records/process-checks.ts'
-import { checksOf } from '../../../core/rollout/analysis/coverage.ts'
+import { checksOf } from '../../../core/rollout/analysis/view.ts'
 import { busyText, describePlannedSwitch, isBusy } from '../../../core/cutover/guard/wait-text.ts'
 import { DAY } from '../../../core/base/units.ts'
 import type { ApprovalsView } from '../../../core/rollout/approval/summary.ts'

@@ -2,8 +2,13 @@
  * Follows a regression until it is attributed. It tells the table of blame how the old version
  * fares, and carries out the answer.
  */
-import { attemptRows, type AttemptRow } from '../../blame/attempt-rows.ts'
-import { judgeAttempt, withoutCounting, type OldVersionTest } from '../../blame/attempts.ts'
+import {
+  attemptRows,
+  judgeAttempt,
+  withoutCounting,
+  type AttemptRow,
+  type OldVersionTest
+} from '../../blame/attempts.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, type Analysis } from './analysis.ts'
 import { blameFor, blameSignalOf, isIgnored, type AnalysisContext } from './blame.ts'

@@ -6,7 +6,7 @@ import {
   type AnalysisRow,
   type BlameSignal
 } from '../../blame/analysis-rows.ts'
-import type { AttemptFacts } from '../../blame/attempt-rows.ts'
+import type { AttemptFacts } from '../../blame/attempts.ts'
 import { findRow } from '../../blame/blame.ts'
 import type { Analysis } from './analysis.ts'
 import { outputSignals } from './checks/processes/error-output.ts'

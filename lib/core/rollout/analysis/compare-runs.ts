@@ -8,7 +8,7 @@ import { samplesOf, type History } from './baseline.ts'
 import { addSamples, emptySample, readingsOf, type Sample } from './sample.ts'
 import { exp, isBeyondLimit, ln, type LimitedShare } from './sequential-test.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
-import { signalFor, type Signal } from './checks/requests/signal.ts'
+import { signalFor, type Signal } from './checks/requests/request-signals.ts'
 import { signalsFor } from './checks/requests/signals.ts'
 import { metricFinding, type Finding } from './finding.ts'
 

@@ -6,32 +6,45 @@ import { cached, memoize } from '../../base/memoize.ts'
 import type { NodeImpact } from '../../records/node-pace.ts'
 import { nextAttempt, noAttempts } from '../../blame/attempts.ts'
 import { unmatchedRoute, type ScheduledJobs } from '../../records/measurement.ts'
+import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import {
   asksAboutRegression,
+  enter,
   hasPassed,
   isUndecided,
-  usesSplit,
-  enter,
   noCoverage,
+  usesSplit,
   type Analysis,
+  type CheckStates,
   type EarlierRegression,
-  type Precedent,
-  type CheckStates
+  type Precedent
 } from './analysis.ts'
-import { recordActivities, type Activities } from './checks/processes/activity.ts'
-import { afterRollback, followOutage, hasNewBaseline, awaitsOldVersion } from './attribution.ts'
+import { afterRollback, awaitsOldVersion, followOutage, hasNewBaseline } from './attribution.ts'
 import {
   recordSample,
   samplesOf,
   surveyOf,
   withLaterRoutesBroken,
-  withoutLaterRoutes
+  withoutLaterRoutes,
+  withPresent
 } from './baseline.ts'
-import { withCoverage } from './coverage.ts'
-import type { Declaration } from './checks/declared/checks.ts'
-import { noMovements, withMovements, type Movements } from './checks/declared/movement.ts'
+import { blameFor, blameSignalOf, isIgnored, lastingAction, type AnalysisContext } from './blame.ts'
+import type { AttemptStart, CheckWindow } from './checks/check.ts'
+import type { Declaration, PeerAnswers } from './checks/declared/checks.ts'
+import { noMovements, withMovements, type Movements } from './checks/declared/usual-progress.ts'
+import {
+  beginChecks,
+  blockReasonOf,
+  checks,
+  describeFinding,
+  endChecks,
+  observeChecks,
+  regressionsOf
+} from './checks/list.ts'
+import { recordActivities, type Activities } from './checks/processes/activity.ts'
 import { isOnNewRoutes, withoutPaths } from './checks/requests/failure-scopes.ts'
-import { isIgnored, type AnalysisContext } from './blame.ts'
+import { compareWithBaseline } from './checks/requests/measuring.ts'
+import { isVerificationDue, withVerifyResult, type VerifyResult } from './checks/verify.ts'
 import {
   comparedHistories,
   earlierFaultsOf,
@@ -40,26 +53,61 @@ import {
   type Histories,
   type KeptBaseline
 } from './kept-baseline.ts'
-import { compareWithBaseline } from './checks/requests/measuring.ts'
-import { followQuestion } from './question.ts'
-import { withOldVersion, replacedVersion, withRequests } from './replaced-version.ts'
-import { userOutcomes } from './routes.ts'
-import { emptySample, type Sample } from './sample.ts'
-import { withPresent } from './survey.ts'
-import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
-import { isVerificationDue, withVerifyResult, type VerifyResult } from './checks/verify.ts'
-import {
-  blockReasonOf,
-  beginChecks,
-  checks,
-  endChecks,
-  observeChecks,
-  regressionsOf
-} from './checks/list.ts'
-import { recordUsage, type Usage } from './usage.ts'
-import type { AttemptStart, CheckWindow } from './checks/check.ts'
-import type { PeerAnswers } from './checks/declared/answers.ts'
+import { replacedVersion, wasWorse, withOldVersion, withRequests } from './replaced-version.ts'
+import { emptySample, userOutcomes, type Sample } from './sample.ts'
 import { isConfirmedElsewhere, noMembers } from './turns.ts'
+import { recordUsage, type Usage } from './usage.ts'
+import { withCoverage } from './view.ts'
+
+/** Call it after each step of an analysis, which has led from `before` to `analysis`. */
+function followQuestion(
+  before: Analysis,
+  analysis: Analysis,
+  {
+    durationMs,
+    context: known
+  }: { readonly durationMs: number; readonly context: AnalysisContext },
+  settings: AnalysisSettings
+): Analysis {
+  const asked = before.state === 'regressed' ? before.question : null
+  // A finding against a rollback is listed in any case, and has no answer.
+  if (analysis.state !== 'regressed' || known.isRollback)
+    return asked === null ? analysis : { ...analysis, question: null }
+  const context = withOldVersion(known, analysis, settings)
+  const signal = blameSignalOf(analysis)
+  const ageMs = asked === null ? 0 : asked.ageMs + durationMs
+  const hasReturned = analysis.confirmations > 0 && signal === 'new-paths'
+  const symptom = hasReturned && ageMs < settings.periodMs ? 'returned' : 'lasting'
+  const seen = { of: 'new-version', symptom } as const
+  const { name, action } = blameFor(signal, seen, context)
+  if (action !== 'ask') return asked ? { ...analysis, decidedBy: name, question: null } : analysis
+  if (context.isAnswered === true)
+    return accept(analysis, blameFor(signal, seen, { ...context, accepted: [signal] }).name)
+  const limitMs = lastingAction(signal, context) === 'ask' ? null : settings.periodMs
+  const text = `${describeFinding(analysis)}, ${reasonOf(analysis, context)}`
+  return { ...analysis, decidedBy: name, question: { text, isGuess: true, ageMs, limitMs } }
+}
+
+function reasonOf({ replaced, finding }: Analysis, context: AnalysisContext): string {
+  if (replaced === undefined || context.isOldVersionNoBetter !== true) {
+    if (context.hasReturnedOnNewRoutes === true)
+      return 'on a new route that has also worked, so that a service may be at fault'
+    if (context.isHotfix && context.mayBeUsual === true)
+      return 'and the node does not go back from a hotfix to see whether that is usual'
+    return context.isGross === true || finding?.kind !== 'new-paths'
+      ? 'and the node cannot roll back to test the previous version'
+      : 'which a crawler can cause too'
+  }
+  return wasWorse(replaced)
+    ? 'but the previous version failed more requests'
+    : 'as on the previous version, which never passed'
+}
+
+/** Nothing is watched afterwards, since every check would find the accepted regression again. */
+function accept(analysis: Analysis, decidedBy: string): Analysis {
+  const ended = { declared: null, verification: null, finding: null, route: null }
+  return { ...enter(endChecks(analysis), 'passed'), ...ended, decidedBy }
+}
 
 export interface Upgrade {
   readonly release: string

@@ -7,7 +7,7 @@ import type { Attempt, Canary } from './driver.ts'
 import { sampleFormat } from './sample.ts'
 import { usageFormat } from './usage.ts'
 import { checkFormats } from './checks/list.ts'
-import { movementFormat } from './checks/declared/movement.ts'
+import { movementFormat } from './checks/declared/usual-progress.ts'
 
 function history<T>(format: json.Format<T>): json.Format<History<T>> {
   return json.array(

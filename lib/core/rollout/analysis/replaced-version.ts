@@ -3,14 +3,21 @@ import { HOUR } from '../../base/units.ts'
 import { unmatchedRoute } from '../../records/measurement.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis, ReplacedVersion } from './analysis.ts'
-import { latestOf, partsOf, samplesOf, type History } from './baseline.ts'
+import { latestOf, partsOf, samplesOf, survey, type History } from './baseline.ts'
 import { printsMore } from './checks/processes/error-output.ts'
 import { compareWithBaseline } from './checks/requests/measuring.ts'
-import { isUserRoute, lostOf, sumRoutes, tallyOf } from './routes.ts'
-import { emptyRoute, requestsOf, routeMsOf, type Sample } from './sample.ts'
+import {
+  emptyRoute,
+  isUserRoute,
+  lostOf,
+  requestsOf,
+  routeMsOf,
+  sumRoutes,
+  tallyOf,
+  type Sample
+} from './sample.ts'
 import { isBeyondLimit } from './sequential-test.ts'
 import { regressedSignal } from './checks/requests/signals.ts'
-import { survey } from './survey.ts'
 import {
   addTallies,
   failsFarLess,

@@ -1,8 +1,13 @@
+/** What one version did during some time: its requests by route, their latency, and its named metrics. */
 import { combineGrpcCounts } from '../../records/grpc-status.ts'
+import * as json from '../../records/json-format.ts'
 import {
   failingPathsMax,
-  maxRoutes,
+  latencyBoundMs,
+  latencyBucket,
   latencyBuckets,
+  maxRoutes,
+  unmatchedRoute,
   type AppMeasurement,
   type FailingPaths,
   type MetricTotals,
@@ -10,8 +15,78 @@ import {
   type RouteCounts,
   type RouteTotals
 } from '../../records/measurement.ts'
-import { addHistograms, countFrom, histogramBetween, type Histogram } from './histogram.ts'
-import * as json from '../../records/json-format.ts'
+import { minRequests } from '../plan/analysis-settings.ts'
+import { addTallies, noTally, type FailureCount } from './usual.ts'
+
+export type Histogram = readonly number[]
+
+/** A latency, as its bucket and the share of that bucket that lies above it. */
+export interface Cutoff {
+  readonly bucket: number
+  readonly shareAbove: number
+}
+
+export function addHistograms(a: Histogram, b: Histogram): Histogram {
+  if (a.length < b.length) return addHistograms(b, a)
+  if (b.length === 0) return a
+  const sum = a.slice()
+  for (let i = 0; i < b.length; i++) {
+    const count = b[i] ?? 0
+    if (count > 0) sum[i] = (sum[i] ?? 0) + count
+  }
+  return sum
+}
+
+function histogramBetween(before: Histogram, after: Histogram): Histogram {
+  const counts = after.map((count, i) => Math.max(0, count - (before[i] ?? 0)))
+  return counts.slice(0, counts.findLastIndex((count) => count > 0) + 1)
+}
+
+/** The number of requests in bucket `first` and above. */
+export function countFrom(latency: Histogram, first: number): number {
+  let count = 0
+  for (let i = first; i < latency.length; i++) count += latency[i] ?? 0
+  return count
+}
+
+export function cutoffAt(ms: number): Cutoff {
+  const bucket = latencyBucket(ms)
+  const [lowMs, highMs] = boundsOf(bucket)
+  return { bucket, shareAbove: highMs === Infinity ? 0 : (highMs - ms) / (highMs - lowMs) }
+}
+
+/** Assumes that requests are spread evenly within the cutoff's bucket. */
+export function countAbove(latency: Histogram, { bucket, shareAbove }: Cutoff): number {
+  if (bucket >= latency.length) return 0
+  return countFrom(latency, bucket + 1) + shareAbove * (latency[bucket] ?? 0)
+}
+
+/** A quantile of a histogram that is not empty, interpolated within its bucket. */
+export function interpolatedMs(latency: Histogram, quantile: number): number {
+  const { bucket, shareAbove } = quantileCutoff(latency, quantile)
+  const [lowMs, highMs] = boundsOf(bucket)
+  return highMs - shareAbove * (highMs - lowMs)
+}
+
+/** A quantile, rounded up to its bucket's bound; null without requests. */
+export function quantileMs(latency: Histogram, quantile: number): number | null {
+  if (countFrom(latency, 0) === 0) return null
+  return latencyBoundMs(quantileCutoff(latency, quantile).bucket)
+}
+
+function quantileCutoff(latency: Histogram, quantile: number): Cutoff {
+  let remaining = quantile * countFrom(latency, 0)
+  for (let bucket = 0; bucket < Math.min(latency.length, latencyBuckets - 1); bucket++) {
+    const count = latency[bucket] ?? 0
+    remaining -= count
+    if (count > 0 && remaining <= 0) return { bucket, shareAbove: -remaining / count }
+  }
+  return { bucket: latencyBuckets - 2, shareAbove: 0 }
+}
+
+function boundsOf(bucket: number): readonly [number, number] {
+  return [bucket === 0 ? 0 : latencyBoundMs(bucket - 1), latencyBoundMs(bucket)]
+}
 
 const totalsFormat = json.struct({ count: json.count, sum: json.number, sumOfSquares: json.number })
 
@@ -250,3 +325,98 @@ export const sampleFormat = json.converted(
   },
   (sample) => sample
 )
+
+/** The usual paths of health checks and metrics. Others are still judged apart, as routes. */
+const probePath =
+  /\/_*(health[_-]?(z|check)?|readyz?|readiness|livez?|liveness)\/?$|^\S+ \/(up|ping|status|metrics)$|\/grpc\.health\./i
+
+const probes = new Map<string, boolean>()
+const maxCachedNames = 4_096
+
+/** Whether a route's requests come from users, and not from monitoring or scanners. */
+export function isUserRoute(name: string): boolean {
+  let isProbe = probes.get(name)
+  if (isProbe === undefined) {
+    if (probes.size >= maxCachedNames) probes.clear()
+    isProbe = name === unmatchedRoute || probePath.test(name)
+    probes.set(name, isProbe)
+  }
+  return !isProbe
+}
+
+/**
+ * Whether most of its failures are streams that broke. Those count as successes for up to a minute
+ * first, so their share swings with the times at which clients connect.
+ */
+export function failsAfterAnswering({ broken = 0, failures }: RouteCounts): boolean {
+  return 2 * broken > failures
+}
+
+export function hasWorked(route: RouteCounts): boolean {
+  return 2 * route.successes > requestsOf(route)
+}
+
+export function sumRoutes(routes: Iterable<RouteCounts>): RouteCounts {
+  let sum = emptyRoute
+  for (const route of routes) sum = addRouteCounts(sum, route)
+  return sum
+}
+
+/** The requests of users that succeeded and that did not. */
+export function userOutcomes(sample: Sample): { readonly good: number; readonly bad: number } {
+  let [good, bad] = [0, 0]
+  for (const [name, route] of sample.routes) {
+    if (!isUserRoute(name)) continue
+    good += route.successes
+    bad += requestsOf(route) - route.successes
+  }
+  return { good, bad }
+}
+
+/** The requests that ended in a server error, or got no answer at all. */
+export function lostOf({ failures, unanswered, late }: RouteCounts): number {
+  return failures + Math.max(0, unanswered - late)
+}
+
+/** In one incident, a version with a timeout answers with an error, and one without does not answer. */
+export function withHangsAsErrors(counts: RouteCounts): RouteCounts {
+  const failures = lostOf(counts)
+  return { ...counts, failures, late: counts.late + failures - counts.failures }
+}
+
+/**
+ * A route's requests that failed or were left waiting. Paths that have never worked have no
+ * successes, so their failures are set against the requests of all users.
+ */
+export function tallyOf(sample: Sample, name: string): FailureCount {
+  const route = sample.routes.get(name) ?? emptyRoute
+  if (name !== unmatchedRoute) {
+    const failed = Math.max(route.failures, route.unanswered, lostOf(route))
+    return { failed, requests: Math.max(failed, requestsOf(route)) }
+  }
+  let requests = lostOf(route)
+  for (const [other, counts] of sample.routes) {
+    const scale = routeMsOf(sample, name) / routeMsOf(sample, other)
+    if (isUserRoute(other)) requests += scale * Math.max(0, requestsOf(counts))
+  }
+  return { failed: lostOf(route), requests }
+}
+
+/** The same for all routes of users together. */
+export function userTally(sample: Sample): FailureCount {
+  let sum = noTally
+  for (const name of sample.routes.keys())
+    if (isUserRoute(name)) sum = addTallies(sum, tallyOf(sample, name))
+  return sum
+}
+
+/** Whether a version had traffic and served almost none of it, so that it is no baseline. */
+export function wasBroken(sample: Sample): boolean {
+  const { good, bad } = userOutcomes(sample)
+  const unserved = bad + (sample.routes.get(unmatchedRoute)?.refusals ?? 0)
+  return good < minRequests && unserved >= minRequests && unserved > good
+}
+
+export function hasRoutes({ routes }: Sample): boolean {
+  return requestsOf(sumRoutes(routes.values())) > 0
+}

@@ -18,7 +18,7 @@ import {
   checkRollback,
   isFleetFailing,
   type RollbackCheck
-} from '../../../core/rollout/analysis/checks/requests/rollback-check.ts'
+} from '../../../core/rollout/analysis/checks/requests/failure-scopes.ts'
 import {
   isCheckedRollback,
   runsReleaseCommand
@@ -34,7 +34,7 @@ import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { KnownStatus } from '../../../net/gossip/status/status-table.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps, NodePorts } from '../dependencies.ts'
-import { userTally } from '../../../core/rollout/analysis/routes.ts'
+import { userTally } from '../../../core/rollout/analysis/sample.ts'
 import { addTallies, noTally } from '../../../core/rollout/analysis/usual.ts'
 
 interface Sources {

@@ -14,10 +14,7 @@ import {
   declaredProblem,
   standstillBlock
 } from '../../../core/rollout/analysis/checks/declared/text.ts'
-import {
-  describeComparison,
-  looksWorseAfterRollback
-} from '../../../core/rollout/analysis/progress.ts'
+import { describeComparison, looksWorseAfterRollback } from '../../../core/rollout/analysis/view.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
 import {
   isCheckingWorkers,
@@ -31,7 +28,7 @@ import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
-import type { RollbackCheck } from '../../../core/rollout/analysis/checks/requests/rollback-check.ts'
+import type { RollbackCheck } from '../../../core/rollout/analysis/checks/requests/failure-scopes.ts'
 import { blockReasonOf, describeFinding } from '../../../core/rollout/analysis/checks/list.ts'
 import { asksAboutFailures } from '../../../core/rollout/analysis/turns.ts'
 

@@ -18,7 +18,7 @@ import {
   testersMax,
   type PeerRound
 } from '../../../core/rollout/analysis/checks/declared/peer-test.ts'
-import type { Trends } from '../../../core/rollout/analysis/checks/declared/usual-readings.ts'
+import type { Trends } from '../../../core/rollout/analysis/checks/declared/readings.ts'
 import { sign } from '../../../core/trust/keys.ts'
 import { box, boxKeyOf, boxPairOf, unseal } from '../../../core/trust/private/box.ts'
 import { fromZ32, toShortZ32 } from '../../../core/trust/z32.ts'

@@ -18,7 +18,10 @@ import {
   type CheckFault,
   type Declaration
 } from '../../../core/rollout/analysis/checks/declared/checks.ts'
-import { noMovements, risesOf } from '../../../core/rollout/analysis/checks/declared/movement.ts'
+import {
+  noMovements,
+  risesOf
+} from '../../../core/rollout/analysis/checks/declared/usual-progress.ts'
 import {
   questionsOf,
   type Questions
@@ -34,13 +37,11 @@ import {
 } from '../../../core/rollout/analysis/checks/declared/progress-facts.ts'
 import {
   spanWindows,
-  type DeclaredReading
-} from '../../../core/rollout/analysis/checks/declared/readings.ts'
-import { slowestRises } from '../../../core/rollout/analysis/checks/declared/rise-pace.ts'
-import {
   trendsOf,
+  type DeclaredReading,
   type Trends
-} from '../../../core/rollout/analysis/checks/declared/usual-readings.ts'
+} from '../../../core/rollout/analysis/checks/declared/readings.ts'
+import { slowestRises } from '../../../core/rollout/analysis/checks/declared/text.ts'
 import {
   observedRelease,
   type Attempt,

@@ -12,7 +12,7 @@ import {
   type PeerRequest,
   type ProgressReply
 } from '../../../core/records/frames/peer-test.ts'
-import type { Trends } from '../../../core/rollout/analysis/checks/declared/usual-readings.ts'
+import type { Trends } from '../../../core/rollout/analysis/checks/declared/readings.ts'
 import { hash } from '../../../core/trust/hash.ts'
 import { sign } from '../../../core/trust/keys.ts'
 import { boxKeyOf, boxPairOf, openBox, seal } from '../../../core/trust/private/box.ts'

@@ -5,12 +5,15 @@ import {
   progressLimits,
   type ProgressReply
 } from '../../../core/records/frames/peer-test.ts'
-import { noMovements, risesOf } from '../../../core/rollout/analysis/checks/declared/movement.ts'
-import type { ProgressAnswer } from '../../../core/rollout/analysis/checks/declared/peer-progress.ts'
+import {
+  noMovements,
+  risesOf
+} from '../../../core/rollout/analysis/checks/declared/usual-progress.ts'
 import {
   positionOf,
-  type Position
-} from '../../../core/rollout/analysis/checks/declared/position.ts'
+  type Position,
+  type ProgressAnswer
+} from '../../../core/rollout/analysis/checks/declared/peer-progress.ts'
 import type { Canary } from '../../../core/rollout/analysis/driver.ts'
 import type { DeclaredReading } from '../../../core/rollout/analysis/checks/declared/readings.ts'
 

@@ -5,11 +5,9 @@ import { SECOND } from '../../../core/base/units.ts'
 import {
   ReleaseCommandEvidence,
   type OldVersionHealth,
-  type OtherCommands
-} from '../../../core/blame/release-command-evidence.ts'
-import type {
-  ReleaseCommandFacts,
-  releaseCommandRows
+  type OtherCommands,
+  type ReleaseCommandFacts,
+  type releaseCommandRows
 } from '../../../core/blame/release-command-rows.ts'
 import { lastErrorOf } from '../../launcher/measure/missing-service.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'

@@ -4,11 +4,11 @@ import { SerialQueue } from '../../../core/base/queue.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { findRow } from '../../../core/blame/blame.ts'
-import type {
-  OldVersionHealth,
-  OtherCommands
-} from '../../../core/blame/release-command-evidence.ts'
-import { releaseCommandRows } from '../../../core/blame/release-command-rows.ts'
+import {
+  releaseCommandRows,
+  type OldVersionHealth,
+  type OtherCommands
+} from '../../../core/blame/release-command-rows.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'

@@ -1,9 +1,8 @@
 /** What the state machine does in each situation of the table, and that a wrong row would show. */
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { attemptRows } from '../../../../lib/core/blame/attempt-rows.ts'
+import { attemptRows, nextAttempt, noAttempts } from '../../../../lib/core/blame/attempts.ts'
 import { egressOutcome } from '../../../support/host/egress-outcome.ts'
-import { nextAttempt, noAttempts } from '../../../../lib/core/blame/attempts.ts'
 import { processRows } from '../../../../lib/core/blame/process-rows.ts'
 import type { Decision } from '../../../../lib/core/blame/blame.ts'
 import * as otherRows from '../../../../lib/core/blame/other-rows.ts'

@@ -6,8 +6,8 @@ import {
   progressReplyFormat
 } from '../../../../lib/core/records/frames/peer-test.ts'
 import { readingsMax } from '../../../../lib/core/records/ota-json/metrics-section.ts'
-import { changeOf } from '../../../../lib/core/rollout/analysis/checks/declared/movement.ts'
-import { valueAt } from '../../../../lib/core/rollout/analysis/checks/declared/position.ts'
+import { changeOf } from '../../../../lib/core/rollout/analysis/checks/declared/usual-progress.ts'
+import { valueAt } from '../../../../lib/core/rollout/analysis/checks/declared/peer-progress.ts'
 import {
   emptyCanary,
   recordWindow,

@@ -6,7 +6,7 @@ import {
   decodeStatusReport,
   encodeStatusReport
 } from '../../../../lib/core/records/status-report.ts'
-import { checksOf } from '../../../../lib/core/rollout/analysis/coverage.ts'
+import { checksOf } from '../../../../lib/core/rollout/analysis/view.ts'
 import { combineChecks, endChecks } from '../../../../lib/publisher/fleet/node-rows.ts'
 import { AnalysedNode, newRelease, route, type Behaviour } from '../../../support/core/analysis.ts'
 import { activityAt, queues } from '../../../support/core/queues.ts'

@@ -6,8 +6,7 @@ import * as json from '../../../records/json-format.ts'
 import type { Analysis } from '../analysis.ts'
 import { lastingAction } from '../blame.ts'
 import type { Check, CheckWindow } from './check.ts'
-import { isUserRoute } from '../routes.ts'
-import { emptyRoute } from '../sample.ts'
+import { emptyRoute, isUserRoute } from '../sample.ts'
 import { minRequests } from '../../plan/analysis-settings.ts'
 
 const stateFormat = json.struct({

@@ -2,15 +2,16 @@
 import test from 'brittle'
 import { MINUTE } from '../../../../../lib/core/base/units.ts'
 import { analysisRows } from '../../../../../lib/core/blame/analysis-rows.ts'
-import { attemptRows } from '../../../../../lib/core/blame/attempt-rows.ts'
+import { attemptRows } from '../../../../../lib/core/blame/attempts.ts'
 import { unmatchedRoute } from '../../../../../lib/core/records/measurement.ts'
 import { isUndecided } from '../../../../../lib/core/rollout/analysis/analysis.ts'
 import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribution.ts'
 import {
   beginDeclared,
-  declarationOf
+  declarationOf,
+  noAnswers
 } from '../../../../../lib/core/rollout/analysis/checks/declared/checks.ts'
-import { noMovements } from '../../../../../lib/core/rollout/analysis/checks/declared/movement.ts'
+import { noMovements } from '../../../../../lib/core/rollout/analysis/checks/declared/usual-progress.ts'
 import { checkDeclared } from '../../../../../lib/core/rollout/analysis/checks/declared/observe.ts'
 import { beginAnalysis, observeTraffic } from '../../../../../lib/core/rollout/analysis/driver.ts'
 import type { AnalysisContext } from '../../../../../lib/core/rollout/analysis/blame.ts'
@@ -28,7 +29,6 @@ import { activityAt, queues } from '../../../../support/core/queues.ts'
 import { metric } from '../../../../support/daemon/peer-fleet.ts'
 import { runVerifyHistory } from '../../../../support/histories/verify-history.ts'
 import { seedFor } from '../../../../support/publisher/simulation.ts'
-import { noAnswers } from '../../../../../lib/core/rollout/analysis/checks/declared/answers.ts'
 
 const app = (jobs: number, usage: Behaviour['usage'] = {}): Behaviour => ({
   usage,

@@ -5,7 +5,7 @@ import {
   awaitedEvidence,
   recentRequestRate,
   describeComparison
-} from '../../../../../lib/core/rollout/analysis/progress.ts'
+} from '../../../../../lib/core/rollout/analysis/view.ts'
 import { failingRoutes } from '../../../../../lib/core/rollout/analysis/checks/requests/words.ts'
 import { sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'

@@ -9,7 +9,7 @@ import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribut
 import * as driver from '../../../../../lib/core/rollout/analysis/driver.ts'
 import { keepBaseline, withProof } from '../../../../../lib/core/rollout/analysis/kept-baseline.ts'
 import { emptySample, sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
-import { survey } from '../../../../../lib/core/rollout/analysis/survey.ts'
+import { survey } from '../../../../../lib/core/rollout/analysis/baseline.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
 import {

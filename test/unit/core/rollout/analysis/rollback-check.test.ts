@@ -5,7 +5,7 @@ import type { RouteCounts } from '../../../../../lib/core/records/measurement.ts
 import {
   checkRollback,
   isFleetFailing
-} from '../../../../../lib/core/rollout/analysis/checks/requests/rollback-check.ts'
+} from '../../../../../lib/core/rollout/analysis/checks/requests/failure-scopes.ts'
 import { sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { route } from '../../../../support/core/analysis.ts'
 

@@ -1,31 +1,34 @@
 /** The checks that a release declares in `ota.json`: readings with `bad`, and `verify.peer`. */
-import type { OtaJson } from '../../../../records/ota-json/types.ts'
 import { DAY, MINUTE } from '../../../../base/units.ts'
 import * as json from '../../../../records/json-format.ts'
+import type { OtaJson } from '../../../../records/ota-json/types.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
+import { findingFormat } from '../../finding.ts'
 import type { Sample } from '../../sample.ts'
-import type { Movements } from './movement.ts'
-import { beginPeerCheck, peerFormat } from './peer-test.ts'
+import { beginPeerCheck, peerFormat, type PeerRound } from './peer-test.ts'
 import {
   beginFacts,
   hasNeverRisen,
   mayBeStoppedByUpgrades,
+  progressFormat,
   unobserved,
   wholePauseMs,
-  progressFormat,
   type Enrolments,
+  type FactsWindow,
   type ProgressCheck
 } from './progress-facts.ts'
 import {
   beginReading,
   boundedGraceMs,
-  unmeasured,
   readingFormat,
+  unmeasured,
   type DeclaredReading,
-  type ReadingCheck
+  type Direction,
+  type ReadingCheck,
+  type ReadingWindow,
+  type Trends
 } from './readings.ts'
-import type { Direction } from './usual-readings.ts'
-import { findingFormat } from '../../finding.ts'
+import type { Movements } from './usual-progress.ts'
 
 const faultFormat = json.struct({
   /** What the check would find: a metric, or a failed test by peers. */
@@ -371,3 +374,23 @@ export type DeclaredChecks = json.Infer<typeof declaredFormat>
 
 /** A reading that suspends the node's pass. */
 export type WorseReading = NonNullable<DeclaredChecks['worse']>
+
+export interface PeerAnswers
+  extends Pick<ReadingWindow, 'trends' | 'areTrusted'>, Pick<FactsWindow, 'progress' | 'record'> {
+  /** The trends of nodes that have passed the same release. `trends` has those of the others. */
+  readonly upgradedTrends?: readonly Trends[] | undefined
+  /** A round of `verify.peer` that has ended since the last window. */
+  readonly round: PeerRound | null
+  /** The readings that the new version does not give at present. */
+  readonly unread?: readonly UnreadMetric[]
+  /** A follower cannot ask the members. */
+  readonly isFollower: boolean
+}
+
+export const noAnswers: PeerAnswers = {
+  round: null,
+  trends: [],
+  progress: [],
+  areTrusted: false,
+  isFollower: false
+}

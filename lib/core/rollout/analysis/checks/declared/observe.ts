@@ -1,4 +1,7 @@
 /** Gives each window to the declared checks, and their facts to the table of blame. */
+import { assert } from '../../../../base/assert.ts'
+import { findRow, type FaultRow } from '../../../../blame/blame.ts'
+import * as json from '../../../../records/json-format.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import { hasPassed, regress, type Analysis } from '../../analysis.ts'
 import {
@@ -9,51 +12,7 @@ import {
   withFirstAnswer,
   type Recovery
 } from '../../attribution.ts'
-import { blameFor, goesBack, isIgnored, type Sighting, type AnalysisContext } from '../../blame.ts'
-import { awaitTest, noMembers } from '../../turns.ts'
-import {
-  followsReadings,
-  hasOpenPause,
-  startSlack,
-  withoutMeaninglessLevels,
-  beginDeclared,
-  declaredFormat,
-  type DeclaredChecks
-} from './checks.ts'
-import { awaitOldRise, awaitRise } from './missing-rise.ts'
-import { beginPeerCheck, isRoundDue, observeRound } from './peer-test.ts'
-import {
-  collectFacts,
-  unobserved,
-  usualLagMs,
-  wholePauseMs,
-  type FactsWindow,
-  type ProgressCheck
-} from './progress-facts.ts'
-import { isLevel, judgeProgress, needsAnswers } from './progress-verdict.ts'
-import {
-  boundedGraceMs,
-  hasFallen,
-  needsTrends,
-  observeReading,
-  onOldVersion,
-  recentValue,
-  type ReadingCheck,
-  type ReadingWindow
-} from './readings.ts'
-import { attributeStandstill, followStandstill, withEarlierStandstill } from './standstill.ts'
-import { describePeerFailure, describeProgress, describeReading, declaredNotes } from './text.ts'
-import { sharedTrend } from './usual-readings.ts'
-import {
-  aged,
-  allTrends,
-  isAccepted,
-  isExempt,
-  judgeWorseReading,
-  withoutWorseReading
-} from './worse-reading.ts'
-import * as json from '../../../../records/json-format.ts'
-import { assert } from '../../../../base/assert.ts'
+import { blameFor, goesBack, isIgnored, type AnalysisContext, type Sighting } from '../../blame.ts'
 import {
   describeRegression,
   findingName,
@@ -61,8 +20,183 @@ import {
   metricFinding,
   type Finding
 } from '../../finding.ts'
+import { awaitTest, noMembers } from '../../turns.ts'
 import type { Check, CheckWindow } from '../check.ts'
-import { noAnswers, type PeerAnswers } from './answers.ts'
+import {
+  beginDeclared,
+  declaredFormat,
+  followsReadings,
+  hasOpenPause,
+  noAnswers,
+  startSlack,
+  withoutMeaninglessLevels,
+  type DeclaredChecks,
+  type PeerAnswers,
+  type WorseReading
+} from './checks.ts'
+import { beginPeerCheck, isRoundDue, observeRound } from './peer-test.ts'
+import {
+  collectFacts,
+  isLevel,
+  judgeProgress,
+  needsAnswers,
+  unobserved,
+  usualLagMs,
+  wholePauseMs,
+  type FactsWindow,
+  type ProgressCheck
+} from './progress-facts.ts'
+import {
+  boundedGraceMs,
+  hasFallen,
+  isClearlyWorse,
+  isWorse,
+  needsTrends,
+  observeReading,
+  onOldVersion,
+  recentValue,
+  sharedTrend,
+  type ReadingCheck,
+  type ReadingWindow,
+  type Trends
+} from './readings.ts'
+import {
+  attributeStandstill,
+  awaitOldRise,
+  awaitRise,
+  followStandstill,
+  withEarlierStandstill
+} from './standstill.ts'
+import { declaredNotes, describePeerFailure, describeProgress, describeReading } from './text.ts'
+
+interface Seen extends Pick<ReadingWindow, 'durationMs' | 'trends' | 'areTrusted'> {
+  /** The trends of nodes that have passed the same release. */
+  readonly upgradedTrends?: readonly Trends[] | undefined
+  readonly isFollower: boolean
+}
+
+export function isExempt(
+  { isFollower }: Pick<Seen, 'isFollower'>,
+  { isHotfix, isRollback }: AnalysisContext
+): boolean {
+  return isFollower || isHotfix || isRollback
+}
+
+/** The trends of all nodes that have answered; null until they have had time. */
+function allTrends({ trends, upgradedTrends = [] }: Seen): readonly Trends[] | null {
+  return trends && [...trends, ...upgradedTrends]
+}
+
+/** Adds a window to the time for which the reading has been listed. */
+export function aged(worse: WorseReading | null, durationMs: number): WorseReading | null {
+  return worse && { ...worse, forMs: worse.forMs + durationMs }
+}
+
+/** A `widen` from before the node listed the reading only speeds the rollout up. */
+export function isAccepted(
+  { declared, confirmations }: Analysis,
+  context: AnalysisContext
+): boolean {
+  const worse = declared?.worse ?? null
+  return worse !== null && confirmations === 0 && context.widenAgeMs <= worse.forMs
+}
+
+function withoutWorseReading(declared: DeclaredChecks): DeclaredChecks {
+  const readings = declared.readings.filter(({ name }) => name !== declared.worse?.name)
+  return { ...declared, readings, worse: null }
+}
+
+/** Call it after the checks have observed a window of the new version. Null if no reading is worse. */
+function judgeWorseReading(
+  analysis: Analysis & { readonly declared: DeclaredChecks },
+  seen: Seen,
+  context: AnalysisContext
+): { readonly row: WorseReadingRow; readonly worse: WorseReading } | null {
+  const { readings, worse: before } = analysis.declared
+  const isStillWorse = ({ name, state }: ReadingCheck): boolean =>
+    name === before?.name && state !== 'passed' && state !== 'shared'
+  const check =
+    readings.find(({ state }) => state === 'failed') ??
+    readings.find(isStillWorse) ??
+    readings.find((one) => isClearlyWorse(one, seen))
+  if (check === undefined) return null
+  const isListed = check.name === before?.name
+  const row = findRow<WorseReadingFacts, WorseReadingRow>(worseReadingRows, {
+    isExempt: isExempt(seen, context),
+    isAccepted: isListed && isAccepted(analysis, context),
+    isLasting: check.state === 'failed',
+    isUntestable: isUntestable(check, analysis, seen, context)
+  })
+  return {
+    row,
+    worse: (isListed && aged(before, seen.durationMs)) || { name: check.name, forMs: 0 }
+  }
+}
+
+function isUntestable(
+  { name, bad }: ReadingCheck,
+  analysis: Analysis,
+  seen: Seen,
+  { canRollBack }: AnalysisContext
+): boolean {
+  // Forged trends may delay a result, but not keep a node from reaching one.
+  if (seen.areTrusted ? canRollBack : !hasPassed(analysis)) return false
+  const trend = sharedTrend(allTrends(seen) ?? [], name, bad)
+  return trend === null ? hasPassed(analysis) : isWorse(trend, 1, bad)
+}
+
+export interface WorseReadingFacts {
+  /** The release is a hotfix or a rollback, or the node is a follower, whose pass nobody awaits. */
+  readonly isExempt: boolean
+  /** The signers have widened the rollout since the node began to list the reading. */
+  readonly isAccepted: boolean
+  /** The reading has been worse for its grace time, and nodes on another release do not explain that. */
+  readonly isLasting: boolean
+  /**
+   * One member cannot test the previous version for all, because this node cannot roll back or anyone can
+   * claim to be a member. Nor does the node differ from the others that run the release.
+   */
+  readonly isUntestable: boolean
+}
+
+export type WorseReadingRow = FaultRow<
+  WorseReadingFacts,
+  'compare' | 'continue' | 'test-previous' | 'hold'
+>
+
+export const worseReadingRows: readonly WorseReadingRow[] = [
+  {
+    name: 'reading-without-suspension',
+    when: { isExempt: true },
+    action: 'compare',
+    fault: 'unknown',
+    explanation:
+      'Nothing waits for this pass, so after it the reading counts only if it differs from those of other nodes.'
+  },
+  {
+    name: 'reading-accepted',
+    when: { isExempt: false, isAccepted: true },
+    action: 'continue',
+    fault: 'unknown',
+    explanation: 'The signers have accepted the reading, so the node no longer compares it.'
+  },
+  {
+    name: 'reading-stays-worse',
+    when: { isExempt: false, isAccepted: false, isLasting: true, isUntestable: false },
+    action: 'test-previous',
+    fault: 'unknown',
+    explanation:
+      'The reading stays worse, and no node on another release shows that the change is general, so one member tests the previous version.'
+  },
+  {
+    name: 'reading-suspends-pass',
+    when: {},
+    action: 'hold',
+    fault: 'unknown',
+    explanation:
+      'The reading is clearly worse than before the upgrade, so the rollout does not complete, and no follower starts.'
+  }
+]
 
 /** Null unless `ota.json` has `verify.peer` or a reading with `bad`. */
 const format = json.struct({ declared: json.orNull(declaredFormat) })

@@ -1,7 +1,59 @@
 /** What other nodes say about a reading that only rises. Each result needs a majority of them. */
-import { lowerMedian } from '../../../../base/collections.ts'
-import { SECOND } from '../../../../base/units.ts'
-import { commonModulus, valueAt, type Position } from './position.ts'
+import { lowerMedian, median } from '../../../../base/collections.ts'
+import { HOUR, SECOND } from '../../../../base/units.ts'
+import * as json from '../../../../records/json-format.ts'
+import type { History } from '../../baseline.ts'
+import { readingsOf } from '../../sample.ts'
+import { pauseSlack, type Movement } from './usual-progress.ts'
+import { meanOf } from './readings.ts'
+
+// Nodes compare a gauge by its last digits, since they need only the distance between their values.
+// A node that has about the same value can restore the leading digits, and any other cannot.
+
+export interface Position {
+  /** A power of ten. It is infinite for the whole value, which version 0.31.0 sends. */
+  readonly modulus: number
+  readonly remainder: number
+}
+
+const modulusMin = 1_000
+/** The last digits repeat only after this time, which is longer than a node takes to notice a lag. */
+const cycleMs = 2 * HOUR
+
+export function positionOf(value: number, name: string, history: History): Position {
+  const gain = cycleMs * usualGainPerMs(history, name)
+  let modulus = modulusMin
+  while (modulus < gain) modulus *= 10
+  return { modulus, remainder: value - modulus * Math.floor(value / modulus) }
+}
+
+/** The median leaves out restarts and the catching up after them. */
+function usualGainPerMs(history: History, name: string): number {
+  const points = history
+    .flatMap(({ fromMs, sample }) => {
+      const mean = meanOf(readingsOf(sample, name))
+      return mean === null ? [] : { fromMs, mean }
+    })
+    .toSorted((a, b) => a.fromMs - b.fromMs)
+  const gains = points.flatMap(({ fromMs, mean }, index) => {
+    const before = points[index - 1]
+    return before && fromMs > before.fromMs ? (mean - before.mean) / (fromMs - before.fromMs) : []
+  })
+  return median(gains) ?? 0
+}
+
+/** The modulus that most of these positions reach, so that one node cannot choose it. */
+function commonModulus(positions: readonly (Position | null)[]): number {
+  return lowerMedian(positions.flatMap((one) => one?.modulus ?? [])) ?? Infinity
+}
+
+/** The lowest value from `from` upwards that has this position; null if the position has too few digits. */
+export function valueAt(position: Position | null, modulus: number, from: number): number | null {
+  if (position === null || position.modulus < modulus) return null
+  const { remainder } = position
+  if (modulus === Infinity) return remainder
+  return remainder + modulus * Math.ceil((from - remainder) / modulus)
+}
 
 /** One node's account of one reading. */
 export interface Progress {
@@ -147,7 +199,7 @@ export function compareProgress(
 }
 
 /** A member whose reading has never risen, such as one without keys, says nothing about those of the others. */
-export function answersAbout(
+function answersAbout(
   answers: readonly ProgressAnswer[],
   name: string
 ): readonly (Progress & Pick<ProgressAnswer, 'isControl' | 'ageMs'>)[] {
@@ -225,4 +277,59 @@ function haveSameRises(a: readonly number[], b: readonly number[]): boolean {
     return 2 * compared.length + 1 >= own.length && 8 * missing.length <= compared.length
   }
   return b.length > 0 && isMatched(a, b) && isMatched(b, a)
+}
+
+// Compares the old version's rises with those of other nodes. A shared height rises on all nodes
+// together. A duty of the node's own, such as its turn to sign, trails the others on any version.
+
+export const standingFormat = json.struct({
+  /** Other nodes often rose while the old version did not, so a lag behind them is no finding. */
+  wasTrailing: json.boolean,
+  /** The reading was still rising on some other node when this version started. */
+  othersWereRising: json.boolean
+})
+
+export type OldStanding = json.Infer<typeof standingFormat>
+
+interface OwnRecord {
+  readonly name: string
+  readonly isGauge: boolean
+  readonly movement: Movement
+  readonly nowMs: number
+  /** The time since the old version stopped serving. */
+  readonly ageMs: number
+  readonly spanMs: number
+  readonly graceMs: number
+}
+
+/** A restart of either node explains a smaller share of missed rises. */
+const missedShare = 1 / 4
+/** Rises that are closer together than this lie near those of other nodes by chance. */
+export const denseGapMs = 6 * toleranceMs
+
+/** Null if no other node has answered about the reading. */
+export function oldStandingOf(
+  answers: readonly ProgressAnswer[],
+  { name, isGauge, movement, nowMs, ageMs, spanMs, graceMs }: OwnRecord
+): OldStanding | null {
+  const others = answersAbout(answers, name).map((one) => one.agesMs.map((ms) => ms + one.ageMs))
+  if (others.length === 0) return null
+  const { list } = isGauge ? movement.asGauge : movement.asCounter
+  const recordMs = nowMs - (list[0] === undefined ? movement.fromMs : list[0].atMs - list[0].gapMs)
+  const nearMs = Math.max(toleranceMs, spanMs / 2)
+  const isMissed = (ms: number): boolean =>
+    list.every(({ atMs }) => Math.abs(nowMs - atMs - ms) > nearMs)
+  const compared = others
+    .map((agesMs) => agesMs.filter((ms) => ms > ageMs + nearMs && ms < recordMs - nearMs))
+    .filter((agesMs) => agesMs.length > 0)
+  const trailed = compared.filter((one) => one.filter(isMissed).length > missedShare * one.length)
+  const wasRising = ([lastMs = Infinity, ...earlier]: readonly number[]): boolean => {
+    const gapsMs = earlier.map((ms, index) => ms - (earlier[index - 1] ?? lastMs))
+    if (gapsMs.length === 0) return lastMs < Infinity
+    return lastMs - ageMs < Math.max(graceMs, pauseSlack * Math.max(...gapsMs))
+  }
+  return {
+    wasTrailing: trailed.length > 0 && 2 * trailed.length >= compared.length,
+    othersWereRising: others.some(wasRising)
+  }
 }

@@ -1,16 +1,117 @@
-/** States a standstill of all nodes in the terms of the table of blame, and carries out the answer. */
+/**
+ * A reading that is known to be progress, such as a block height, has stopped on most nodes, or has yet
+ * to rise on this one. This file has the rows of the table of blame for that, computes their facts, and
+ * carries out the answer.
+ */
 import { MINUTE } from '../../../../base/units.ts'
-import { findRow } from '../../../../blame/blame.ts'
-import { standstillRows, type StandstillFacts } from './standstill-rows.ts'
+import { findRow, type FaultRow } from '../../../../blame/blame.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import { regress, type Analysis } from '../../analysis.ts'
 import { judge } from '../../attribution.ts'
 import type { AnalysisContext } from '../../blame.ts'
-import { startSlack, type DeclaredChecks } from './checks.ts'
-import { wholePauseMs, type ProgressFacts, type ProgressCheck } from './progress-facts.ts'
-import { describeStandstill } from './text.ts'
-import { standstillMs } from './usual-progress.ts'
 import { metricFinding } from '../../finding.ts'
+import { startSlack, type DeclaredChecks } from './checks.ts'
+import { wholePauseMs, type ProgressCheck, type ProgressFacts } from './progress-facts.ts'
+import { describeStandstill } from './text.ts'
+import { longPauseMs, standstillMs } from './usual-progress.ts'
+
+// The part of the table of blame for a standstill: a reading that is known to be progress, such as a
+// block height, has stopped on most nodes, or has yet to rise on this one. `standstill.ts` and
+// `standstill.ts` in `` compute the facts.
+
+export interface StandstillFacts {
+  /** `at-planned-switch`: the old version had failed, or a hook had held the upgrade for a block height. */
+  readonly began: 'before-upgrades' | 'at-planned-switch' | 'since-upgrades'
+  /** `widened`: by the signers, during the standstill. */
+  readonly rollout: 'open' | 'widened' | 'completed'
+  /** The standstill is longer than any usual pause, and than a restart of a node explains. */
+  readonly isLasting: boolean
+  /** `stands-still`: the node has run the old version during this standstill. */
+  readonly oldVersion: 'untested' | 'untestable' | 'stands-still'
+}
+
+/** While the new version serves. Only `continue` lets the rollout go on. */
+export const standstillRows: readonly FaultRow<
+  StandstillFacts,
+  'continue' | 'test-previous' | 'wait'
+>[] = [
+  {
+    name: 'standstill-before-rollout',
+    when: { began: 'before-upgrades' },
+    action: 'continue',
+    fault: 'outage',
+    explanation:
+      'Progress had stopped before the first upgrade, and the release may be the fix, so the rollout goes on.'
+  },
+  {
+    name: 'standstill-at-planned-switch',
+    when: { began: 'at-planned-switch' },
+    action: 'continue',
+    fault: 'outage',
+    explanation:
+      'Progress resumes only when enough nodes have made a planned switch, so the rollout goes on.'
+  },
+  {
+    name: 'standstill-accepted',
+    when: { began: 'since-upgrades', rollout: 'widened' },
+    action: 'continue',
+    fault: 'unknown',
+    explanation: 'The signers have widened the rollout during the standstill, so it goes on.'
+  },
+  {
+    name: 'standstill-after-completion',
+    when: { began: 'since-upgrades', rollout: 'completed' },
+    action: 'continue',
+    fault: 'unknown',
+    explanation:
+      'Progress has stopped on all nodes after the rollout completed, so the node keeps its version and lists a problem.'
+  },
+  {
+    name: 'standstill-since-upgrades',
+    when: { began: 'since-upgrades', rollout: 'open', isLasting: true, oldVersion: 'untested' },
+    action: 'test-previous',
+    fault: 'unknown',
+    explanation:
+      'Progress has stopped on all nodes since the upgrades began, so the node blocks the rollout and tests the previous version.'
+  },
+  {
+    name: 'standstill-unexplained',
+    when: {},
+    action: 'wait',
+    fault: 'unknown',
+    explanation:
+      'Progress has stopped on all nodes since the upgrades began, so the node keeps its version and blocks the rollout.'
+  }
+]
+
+export interface MissingRiseFacts {
+  /** When the pause of the reading began, as for a standstill. */
+  readonly began: StandstillFacts['began']
+  /** `widened`: by the signers, since the first node upgraded. */
+  readonly rollout: StandstillFacts['rollout']
+  /** The release is a hotfix or a rollback, or the node is a follower, whose result nobody awaits. */
+  readonly isExempt: boolean
+}
+
+/** While a reading that is declared as progress, and rose on the old version, has yet to rise on the new one. */
+export const missingRiseRows: readonly FaultRow<MissingRiseFacts, 'continue' | 'wait'>[] = [
+  {
+    name: 'rise-awaited',
+    when: { began: 'since-upgrades', rollout: 'open', isExempt: false },
+    action: 'wait',
+    fault: 'unknown',
+    explanation:
+      'The reading rose on the old version and has yet to rise on this one, so the node keeps its version and reports no success.'
+  },
+  {
+    name: 'rise-not-awaited',
+    when: {},
+    action: 'continue',
+    fault: 'unknown',
+    explanation:
+      'The release may be a fix, or has been accepted, so the node waits for a rise only for a limited time.'
+  }
+]
 
 type Checked = Analysis & { readonly declared: DeclaredChecks }
 
@@ -51,7 +152,7 @@ export function followStandstill(
   )
 }
 
-export function beginningOf(
+function beginningOf(
   { stoodBeforeUpgrades, hasRisen }: ProgressFacts,
   { isOutageFix }: AnalysisContext
 ): StandstillFacts['began'] {
@@ -146,4 +247,59 @@ export function attributeStandstill(
   const isEarly = next.state === 'retrying' && !isRetryDue(check)
   const { confirmations } = analysis
   return { ...(isEarly ? analysis : next), confirmations, decidedBy: next.decidedBy }
+}
+
+/** Whether it was rising on the old version, and the wait for this version has brought no result. */
+function isRiseMissing(check: ProgressCheck): boolean {
+  const { basis, usual, state, hasRisen, hadStopped, othersValue, pauseMs } = check
+  // A node that is still catching up has risen, although that gives no pass.
+  const isCatchingUp = state === 'unknown' && othersValue !== null && pauseMs === 0
+  const isOpen = state === 'pending' || state === 'unknown'
+  return (
+    basis === 'declared' && usual.gaps > 0 && isOpen && !hasRisen && !hadStopped && !isCatchingUp
+  )
+}
+
+function isOverdue(check: ProgressCheck, { periodMs, extendedMs }: AnalysisSettings): boolean {
+  const { state, ageMs, pauseMs, usual, isPauseShared } = check
+  if (state === 'unknown' && ageMs >= extendedMs) return true
+  return !isPauseShared && pauseMs >= Math.max(periodMs, longPauseMs(usual))
+}
+
+/** Whether the reading rises on other members, but shows nothing about the release on this one. */
+function provesNothing(check: ProgressCheck): boolean {
+  const { basis, usual, state, hasRisen, hadStopped, lag, standing } = check
+  if (basis !== 'declared' || hasRisen || state === 'shared') return false
+  // Without answers, a reading that this app does not even offer is more likely broken on all nodes.
+  if (usual.gaps === 0) return standing?.othersWereRising ?? !hadStopped
+  return (hadStopped || lag !== null) && standing?.othersWereRising === true
+}
+
+/** Extends the wait for the new version, or lets the node abstain, as far as the table of blame says. */
+export function awaitRise(
+  check: ProgressCheck,
+  node: Pick<Analysis, 'state' | 'isFirstNode'> & { readonly isFollower: boolean },
+  settings: AnalysisSettings,
+  context: AnalysisContext
+): ProgressCheck {
+  if (node.state !== 'measuring') return check
+  const { isCompleted, isWidened, widenAgeMs, isHotfix, isRollback } = context
+  // A widen from before the first node's upgrade has only opened a stage.
+  const isAccepted = isWidened || widenAgeMs < (node.isFirstNode ? check.ageMs : Infinity)
+  const stoodBeforeUpgrades = check.stoodBeforeUpgrades && check.standing?.othersWereRising !== true
+  const { action } = findRow(missingRiseRows, {
+    began: beginningOf({ ...check, stoodBeforeUpgrades }, context),
+    rollout: isCompleted ? 'completed' : isAccepted ? 'widened' : 'open',
+    isExempt: isHotfix || isRollback || node.isFollower
+  })
+  const next = { ...check, isOverdue: false, abstains: action === 'wait' && provesNothing(check) }
+  if (!isRiseMissing(check)) return next
+  if (action === 'continue') return check.isOverdue ? { ...next, state: 'unknown' } : next
+  return { ...next, state: 'pending', isOverdue: check.isOverdue || isOverdue(check, settings) }
+}
+
+/** The old version gets the time in which the rise of a new one is not yet overdue. */
+export function awaitOldRise(check: ProgressCheck, settings: AnalysisSettings): ProgressCheck {
+  const isAwaited = isRiseMissing(check) && !isOverdue(check, settings)
+  return isAwaited ? { ...check, state: 'pending' } : check
 }

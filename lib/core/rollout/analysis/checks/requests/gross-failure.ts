@@ -23,16 +23,19 @@ import {
   usualTally,
   expectedErrors
 } from './failure-scopes.ts'
-import { userOutcomes, userTally, sumRoutes, withHangsAsErrors } from '../../routes.ts'
 import {
   addSamples,
   emptyRoute,
   emptySample,
-  sampleFormat,
   requestsOf,
+  sampleFormat,
+  sumRoutes,
+  userOutcomes,
+  userTally,
+  withHangsAsErrors,
   type Sample
 } from '../../sample.ts'
-import { minBadRequests, type Signal } from './signal.ts'
+import { minBadRequests, type Signal } from './request-signals.ts'
 import {
   addTallies,
   noTally,

@@ -15,8 +15,14 @@ import {
   hasDeclaredPass
 } from '../declared/checks.ts'
 import { isFailingGrossly } from './gross-failure.ts'
-import { userOutcomes, wasBroken } from '../../routes.ts'
-import { addSamples, emptySample, isEmpty, type Sample } from '../../sample.ts'
+import {
+  addSamples,
+  emptySample,
+  isEmpty,
+  userOutcomes,
+  wasBroken,
+  type Sample
+} from '../../sample.ts'
 import {
   initialEvidence,
   isBeyondLimit,
@@ -31,7 +37,7 @@ import {
   type AnalysisSettings,
   type EarlyResult
 } from '../../../plan/analysis-settings.ts'
-import { isClearlyWorse, minBadRequests, signalFor, type Signal } from './signal.ts'
+import { isClearlyWorse, minBadRequests, signalFor, type Signal } from './request-signals.ts'
 import { signalsFor, lacksControl, maxSplitMs, overall, signalsOf } from './signals.ts'
 import { isOutputUndecided } from '../processes/error-output.ts'
 import { isIdlenessUndecided } from '../processes/idle-workers.ts'

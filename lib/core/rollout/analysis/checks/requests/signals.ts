@@ -1,19 +1,19 @@
 /** Selects the signals for a baseline or a traffic split, and defines those of named metrics. */
 import { PPM } from '../../../../base/units.ts'
 import type { MetricSpec } from '../../../plan/gate-extensions.ts'
-import { requestSignals } from './request-signals.ts'
+import {
+  noObservation,
+  overAllRoutes,
+  rateSignal,
+  requestSignals,
+  tolerated,
+  widened,
+  type BadShare,
+  type Signal
+} from './request-signals.ts'
 import { readingsOf, type Sample } from '../../sample.ts'
 import { upperBound, z99, isBeyondLimit, type LimitedShare } from '../../sequential-test.ts'
 import { minRequests, type AnalysisSettings } from '../../../plan/analysis-settings.ts'
-import {
-  noObservation,
-  tolerated,
-  widened,
-  overAllRoutes,
-  rateSignal,
-  type BadShare,
-  type Signal
-} from './signal.ts'
 import type { Analysis } from '../../analysis.ts'
 import { grossSignal } from './gross-failure.ts'
 import { blameKindOf } from '../../blame.ts'

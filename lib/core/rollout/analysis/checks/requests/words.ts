@@ -8,11 +8,18 @@ import {
 } from '../../../../records/failure-report.ts'
 import { unmatchedRoute, type RouteCounts } from '../../../../records/measurement.ts'
 import type { Analysis } from '../../analysis.ts'
-import { quantileMs } from '../../histogram.ts'
+import {
+  emptyRoute,
+  isUserRoute,
+  quantileMs,
+  readingsOf,
+  requestsOf,
+  sumRoutes,
+  tallyOf,
+  type Sample
+} from '../../sample.ts'
 import { referenceOf } from './measuring.ts'
-import { isUserRoute, sumRoutes, tallyOf } from '../../routes.ts'
-import { emptyRoute, requestsOf, readingsOf, type Sample } from '../../sample.ts'
-import { minBadRequests } from './signal.ts'
+import { minBadRequests } from './request-signals.ts'
 import { isGrpcServerFault } from '../../../../records/grpc-status.ts'
 import { describeRegression, findingName, type Finding } from '../../finding.ts'
 import { figure } from '../../usage.ts'
