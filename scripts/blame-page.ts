@@ -1,7 +1,7 @@
 /** Generates the specification of the table of blame from its rows. */
 import { analysisRows, guessedSignals, measuredSignals } from '../lib/core/blame/analysis-rows.ts'
 import { attemptRows } from '../lib/core/blame/attempts.ts'
-import type { Decision, Fault } from '../lib/core/blame/blame.ts'
+import type { Decision } from '../lib/core/blame/blame.ts'
 import { cutOffRows } from '../lib/core/rollout/analysis/checks/cut-off.ts'
 import { machineRows } from '../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../lib/core/blame/other-rows.ts'

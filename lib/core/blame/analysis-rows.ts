@@ -99,7 +99,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
       isUnconfirmedOnFollower: true
     },
     action: 'continue',
-    fault: 'unknown',
     explanation:
       'The members have completed the release, and a follower cannot compare its readings with theirs, so it keeps the release and lists a problem.'
   },
@@ -107,7 +106,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     name: 'old-worker-running',
     when: { signal: ['error-lines', 'connections', 'failure-words', 'idle'], hasOldWorker: true },
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'A worker of the previous version still runs and may hold a lock, so the finding does not count yet.'
   },
@@ -115,7 +113,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     name: 'finding-in-rollback',
     when: { isRollback: true, oldVersion: ['untested', 'untestable'] },
     action: 'ask',
-    fault: 'unknown',
     explanation:
       'The signers have rejected the other version, so the node keeps their rollback and lists the finding.'
   },
@@ -123,7 +120,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     name: 'old-version-no-better',
     when: { isOldVersionNoBetter: true, oldVersion: ['untested', 'untestable'] },
     action: 'ask',
-    fault: 'unknown',
     explanation:
       'The release measures worse than it should, but the previous version was no better, so the node keeps the release, blocks the rollout and asks the signers.'
   },
@@ -132,7 +128,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     name: 'new-paths-returned',
     when: { signal: 'new-paths', oldVersion: 'untested', symptom: 'returned', isGross: false },
     action: 'ask',
-    fault: 'unknown',
     explanation:
       'Paths that never worked fail again, which a crawler can cause too, so the node blocks the rollout and sees whether that lasts.'
   },
@@ -145,7 +140,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
       hasReturnedOnNewRoutes: true
     },
     action: 'ask',
-    fault: 'unknown',
     explanation:
       'A new route fails again, but it has also worked and may need a service that comes and goes, so the node blocks the rollout and asks the signers.'
   },
@@ -153,7 +147,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     name: 'errors-in-hotfix',
     when: { signal: 'requests', oldVersion: 'untested', isHotfix: true, mayBeUsual: true },
     action: 'ask',
-    fault: 'unknown',
     explanation:
       'Some requests fail, which may be usual, and a hotfix replaces a harmful version, so the node keeps the hotfix and asks the signers.'
   },
@@ -161,7 +154,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     name: 'resource-use',
     when: { signal: 'resources' },
     action: 'ask',
-    fault: 'unknown',
     explanation:
       'The release uses more resources, which may be intended, so the node blocks the rollout and asks the signers.'
   },
@@ -170,7 +162,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     name: 'guess-in-hotfix',
     when: { signal: guessedSignals, isHotfix: true },
     action: 'ask',
-    fault: 'unknown',
     explanation:
       'The finding may be intended, and a hotfix replaces a harmful version, so the node keeps the hotfix and asks the signers.'
   },
@@ -179,7 +170,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     name: 'guess',
     when: { signal: guessedSignals, symptom: 'present' },
     action: 'ask',
-    fault: 'unknown',
     explanation: 'The finding may be intended, so the node blocks the rollout and asks the signers.'
   },
   // An outage causes errors too, of any share and for any time.
@@ -190,7 +180,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
       oldVersion: 'untestable'
     },
     action: 'ask',
-    fault: 'unknown',
     explanation:
       'The node cannot roll back to rule out an outage or an old fault, so it blocks the rollout and asks the signers.'
   },
@@ -206,7 +195,6 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     name: 'regression',
     when: { oldVersion: 'untested' },
     action: 'test-previous',
-    fault: 'unknown',
     explanation:
       'The release measures worse than the previous version did, so the node rolls back to test that version.'
   }
@@ -217,7 +205,6 @@ export const analysisRows: readonly AnalysisRow[] = [
     name: 'accepted',
     when: { isWaived: true },
     action: 'continue',
-    fault: 'unknown',
     explanation:
       "The release's author or its signers have accepted this kind of finding, so it does not count."
   },
@@ -228,7 +215,6 @@ export const analysisRows: readonly AnalysisRow[] = [
       isRollback: true
     },
     action: 'continue',
-    fault: 'unknown',
     explanation:
       'A rollback gives up the jobs, routes and speed that a later version brought, so their loss does not count.'
   },
@@ -236,7 +222,6 @@ export const analysisRows: readonly AnalysisRow[] = [
     name: 'no-block-of-hotfix',
     when: { signal: blockingSignals, isHotfix: true },
     action: 'continue',
-    fault: 'unknown',
     explanation:
       'The finding could only delay the hotfix, which replaces a harmful version, so it does not count.'
   },
@@ -244,7 +229,6 @@ export const analysisRows: readonly AnalysisRow[] = [
     name: 'only-blocks',
     when: { signal: blockingSignals },
     action: 'ask',
-    fault: 'unknown',
     explanation:
       'The finding may be intended or have another cause, so the node blocks the rollout and asks the signers.'
   },
@@ -253,7 +237,6 @@ export const analysisRows: readonly AnalysisRow[] = [
     name: 'undecided',
     when: {},
     action: 'wait',
-    fault: 'unknown',
     explanation: 'The node cannot tell yet whose fault the finding is, so it leaves the app alone.'
   }
 ]

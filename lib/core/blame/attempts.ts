@@ -79,7 +79,6 @@ const whenOldVersionWorks: readonly AttemptRow[] = [
     name: 'attempt-after-boot',
     when: { oldVersion: 'works', followsBoot: true },
     action: 'retry',
-    fault: 'unknown',
     counting: 'no-confirmation',
     explanation:
       'The release failed just after a boot, when a service may be late, so it gets another attempt.'
@@ -103,7 +102,6 @@ const whenOldVersionWorks: readonly AttemptRow[] = [
       isLastAttempt: false
     },
     action: 'retry',
-    fault: 'unknown',
     counting: 'no-confirmation',
     explanation:
       'The previous version works, but an earlier outage may have returned and ended just then, so the release gets another attempt.'
@@ -128,7 +126,6 @@ const whenOldVersionWorks: readonly AttemptRow[] = [
     name: 'second-attempt',
     when: { oldVersion: 'works', isRepeat: false },
     action: 'retry',
-    fault: 'unknown',
     explanation:
       'The previous version works, but an outage may have ended just then, so the release gets a second attempt.'
   }
@@ -346,7 +343,6 @@ export const attemptRows: readonly AttemptRow[] = [
     name: 'accepted-after-rollback',
     when: { isWaived: true },
     action: 'retry',
-    fault: 'unknown',
     explanation:
       'The signers have accepted this kind of finding, so the node tries the release again.'
   },
@@ -357,7 +353,6 @@ export const attemptRows: readonly AttemptRow[] = [
     name: 'old-version-under-test',
     when: {},
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'The previous version has yet to show whether it works, so the node waits and blocks the rollout.'
   }

@@ -13,15 +13,15 @@ export interface Decision<Action extends string = string> {
   readonly explanation: string
 }
 
-/** Only `release` counts against a rollout, or against a change of variables. */
-export type Fault = 'release' | 'host' | 'outage' | 'unknown'
-
 export interface Row<Facts, Action extends string> extends Decision<Action> {
   /** Each fact that is named must have this value, or one of these. */
   readonly when: { readonly [Fact in keyof Facts]?: Facts[Fact] | readonly Facts[Fact][] }
 }
 
-export type FaultRow<Facts, Action extends string> = Row<Facts, Action> & { readonly fault: Fault }
+export interface FaultRow<Facts, Action extends string> extends Row<Facts, Action> {
+  /** Absent while it is unknown. Only `release` counts against a rollout, or against a change of variables. */
+  readonly fault?: 'release' | 'host' | 'outage'
+}
 
 /** The first row that matches decides. The last row has no conditions. A missing fact is false. */
 export function findRow<Facts, Answer>(

@@ -17,7 +17,6 @@ export const machineRows: readonly MachineRow[] = [
     name: 'machine-down-without-rollback',
     when: { oldVersion: 'untestable' },
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'The machine keeps going down, and the node cannot test the previous version, so it starts the release again and does not blame it.'
   },
@@ -34,7 +33,6 @@ export const machineRows: readonly MachineRow[] = [
     name: 'machine-keeps-going-down',
     when: {},
     action: 'test-previous',
-    fault: 'unknown',
     explanation:
       'The machine has gone down uncleanly three times in a row soon after the release started, so the node tests the previous version.'
   }

@@ -74,7 +74,6 @@ const withoutRollback: readonly ProcessRow[] = [
     name: 'no-test-after-boot',
     when: { oldVersion: 'untestable', followsBoot: true },
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'The release failed just after a boot, when a service may be late, so the node keeps restarting it and does not blame it.'
   },
@@ -90,7 +89,6 @@ const withoutRollback: readonly ProcessRow[] = [
     name: 'no-way-to-test',
     when: { oldVersion: 'untestable', symptom: ['present', 'lasting'], hasWorked },
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'The release has worked before and the node cannot roll back, so it keeps restarting the release and does not blame it.'
   },
@@ -104,7 +102,6 @@ const withoutRollback: readonly ProcessRow[] = [
       group: 'none'
     },
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'The node cannot roll back, and a service may only be restarting, so it restarts the release for a minute before it blames it.'
   },
@@ -145,7 +142,6 @@ const afterConversion: readonly ProcessRow[] = [
       signal: 'probe'
     },
     action: 'retry',
-    fault: 'unknown',
     explanation:
       'Other members of the cluster may be down too, so the node runs the release that has converted the data while it waits for their answers.'
   },
@@ -153,7 +149,6 @@ const afterConversion: readonly ProcessRow[] = [
     name: 'conversion-again',
     when: { oldVersion: 'incompatible', symptom: 'present' },
     action: 'retry',
-    fault: 'unknown',
     explanation:
       'The previous version cannot read the converted data, so the node starts the release again before it blames it.'
   },
@@ -231,7 +226,6 @@ const beforeTest: readonly ProcessRow[] = [
     name: 'group-may-be-down',
     when: { oldVersion: 'untested', signal: 'probe', group: 'unknown' },
     action: 'wait',
-    fault: 'unknown',
     isHeld: true,
     explanation:
       'Other members of the cluster may be down too, so the node waits for their answers.'
@@ -263,7 +257,6 @@ const beforeTest: readonly ProcessRow[] = [
     name: 'unready-member',
     when: { oldVersion: 'untested', signal: 'probe', group: ['healthy', 'down'], needsTurn: true },
     action: 'wait',
-    fault: 'unknown',
     isHeld: true,
     explanation:
       'The release fails its probe but may still vote, so the node waits for its turn in the cluster before it stops the release.'
@@ -296,7 +289,6 @@ const beforeTest: readonly ProcessRow[] = [
       symptom: 'present'
     },
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'A worker has only just begun to crash, so the node restarts it before it tests the previous version.'
   },
@@ -304,7 +296,6 @@ const beforeTest: readonly ProcessRow[] = [
     name: 'serving-member',
     when: { oldVersion: 'untested', needsTurn: true },
     action: 'wait',
-    fault: 'unknown',
     isHeld: true,
     explanation:
       'A process keeps crashing while the member serves, so the node waits for its turn in the cluster before it stops the release.'
@@ -322,7 +313,6 @@ const beforeTest: readonly ProcessRow[] = [
       canRollBack: true
     },
     action: 'test-previous',
-    fault: 'unknown',
     explanation:
       'A process keeps crashing soon after the upgrade, so the node tests the previous version.'
   },
@@ -330,7 +320,6 @@ const beforeTest: readonly ProcessRow[] = [
     name: 'still-serving',
     when: { oldVersion: 'untested', isServing: true, isInTrial: false },
     action: 'wait',
-    fault: 'unknown',
     explanation: 'The web process still serves, so the node only restarts the process that fails.'
   }
 ]
@@ -343,7 +332,6 @@ export const processRows: readonly ProcessRow[] = [
     name: 'process-failed',
     when: {},
     action: 'test-previous',
-    fault: 'unknown',
     explanation: 'A process of the release failed, so the node tests the previous version.'
   }
 ]

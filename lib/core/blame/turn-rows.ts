@@ -41,7 +41,6 @@ export const turnRows: readonly TurnRow[] = [
     name: 'old-version-works-elsewhere',
     when: { wants: 'test', others: ['failed', 'retrying', 'works'], isOpenNetwork: false },
     action: 'test-previous',
-    fault: 'unknown',
     explanation:
       'The previous version works on another member, and this node still fails, so it rolls back too.'
   },
@@ -57,7 +56,6 @@ export const turnRows: readonly TurnRow[] = [
     name: 'awaits-tester',
     when: { wants: 'test', others: ['testing', 'ahead'], isOverdue: false },
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'Another member has the same failure and tests the previous version first, so this node waits for the result.'
   },
@@ -65,7 +63,6 @@ export const turnRows: readonly TurnRow[] = [
     name: choosingRow,
     when: { wants: 'test', others: 'behind', hasAnnounced: false },
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'Other members may have the same failure, so the node waits a moment to agree on one that tests the previous version.'
   },
@@ -73,7 +70,6 @@ export const turnRows: readonly TurnRow[] = [
     name: 'tester',
     when: { wants: 'test' },
     action: 'test-previous',
-    fault: 'unknown',
     explanation: 'It is the turn of this node to test the previous version, so it rolls back.'
   },
   // The node has itself seen the symptom end with its rollback.
@@ -89,7 +85,6 @@ export const turnRows: readonly TurnRow[] = [
     name: 'awaits-second-attempt',
     when: { wants: 'attempt', others: ['failed', 'retrying', 'ahead'], isOverdue: false },
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'Another member makes the second attempt, so this node stays on the previous version until that has a result.'
   },
@@ -97,7 +92,6 @@ export const turnRows: readonly TurnRow[] = [
     name: 'chooses-second-attempt',
     when: { wants: 'attempt', others: 'behind', hasAnnounced: false },
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'Other members have rolled back too, so the node waits a moment to agree on one that makes the second attempt.'
   },
@@ -105,7 +99,6 @@ export const turnRows: readonly TurnRow[] = [
     name: 'own-second-attempt',
     when: {},
     action: 'retry',
-    fault: 'unknown',
     explanation:
       'The release has passed its second attempt on another member, or no other member makes one, so this node tries it again.'
   }

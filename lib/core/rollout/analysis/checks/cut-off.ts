@@ -197,8 +197,6 @@ export interface CutOffFacts {
   readonly wasCutOffOnBoth: boolean
 }
 
-const leftAlone = { action: 'continue', fault: 'unknown' } as const
-
 /**
  * The released program may be the only link of a node, and then no abort can reach it. A cluster's canary goes back
  * even if it serves or has a mirror, because the other members can install nothing while it is silent.
@@ -207,40 +205,40 @@ export const cutOffRows: readonly FaultRow<CutOffFacts, 'continue' | 'wait' | 't
   {
     name: 'cut-off-again',
     when: { wasCutOffOnBoth: true },
-    ...leftAlone,
+    action: 'continue',
     explanation:
       'The node has no peers, but it had none with the previous version either, so it keeps the release.'
   },
   {
     name: 'cut-off-with-mirror',
     when: { hasMirror: true, member: 'no' },
-    ...leftAlone,
+    action: 'continue',
     explanation: 'The node has no peers, but it has a mirror, so it keeps the release.'
   },
   {
     name: 'cut-off-member',
     when: { member: 'settled' },
-    ...leftAlone,
+    action: 'continue',
     explanation:
       'The node has no peers, and cannot ask its cluster for a turn to stop, so it keeps the release.'
   },
   {
     name: 'cut-off-but-serving',
     when: { isServing: true, member: 'no' },
-    ...leftAlone,
+    action: 'continue',
     explanation:
       'The node has no peers, but its app still serves requests, so it keeps the release.'
   },
   {
     name: 'cut-off-without-rollback',
     when: { canRollBack: false },
-    ...leftAlone,
+    action: 'continue',
     explanation: 'The node has no peers, but it cannot roll back, so it keeps the release.'
   },
   {
     name: 'cut-off-in-rollback',
     when: { isRollback: true },
-    ...leftAlone,
+    action: 'continue',
     explanation:
       'The node has no peers, but the signers have rejected the other version, so it keeps their rollback.'
   },
@@ -248,7 +246,6 @@ export const cutOffRows: readonly FaultRow<CutOffFacts, 'continue' | 'wait' | 't
     name: 'cut-off',
     when: { isLasting: true },
     action: 'test-previous',
-    fault: 'unknown',
     explanation:
       'The node has lost all peers since the upgrade, and has reached none for three minutes, so it tests the previous version.'
   },
@@ -256,7 +253,6 @@ export const cutOffRows: readonly FaultRow<CutOffFacts, 'continue' | 'wait' | 't
     name: 'peers-lost',
     when: {},
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'The node has lost all peers since the upgrade, and tests the previous version if it reaches none for three minutes.'
   }

@@ -17,16 +17,14 @@ const stateFormat = json.struct({
 
 const format = json.struct({ redirects: json.orNull(stateFormat) })
 
-type RedirectState = json.Infer<typeof format>
-
 declare module '../analysis.ts' {
-  interface CheckStates extends RedirectState {}
+  interface CheckStates extends json.Infer<typeof format> {}
 }
 
 /** Fewer redirects than this, beyond the usual ones, block nothing. */
 const minRedirects = 10
 
-export const redirectCheck: Check<RedirectState> = {
+export const redirectCheck: Check<json.Infer<typeof format>> = {
   format,
   begin: ({ isCompared }) => ({
     redirects: isCompared ? { recent: new Map(), isMoved: false } : null

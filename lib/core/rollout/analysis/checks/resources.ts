@@ -43,13 +43,11 @@ type ResourceCheck = json.Infer<typeof resourcesFormat>
 /** Null if resources are not, or no longer, compared. */
 const format = json.struct({ resources: json.orNull(resourcesFormat) })
 
-type ResourceState = json.Infer<typeof format>
-
 declare module '../analysis.ts' {
-  interface CheckStates extends ResourceState {}
+  interface CheckStates extends json.Infer<typeof format> {}
 }
 
-export const resourceCheck: Check<ResourceState> = {
+export const resourceCheck: Check<json.Infer<typeof format>> = {
   format,
   begin: ({ usage }, settings) => ({ resources: beginResourceCheck(usage, settings) }),
   observe: (analysis, window, settings) =>

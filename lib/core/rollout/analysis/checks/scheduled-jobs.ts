@@ -12,16 +12,14 @@ const format = json.struct({
   )
 })
 
-type JobState = json.Infer<typeof format>
-
 declare module '../analysis.ts' {
-  interface CheckStates extends JobState {}
+  interface CheckStates extends json.Infer<typeof format> {}
 }
 
 /** A single run can fail for any reason. */
 const failuresToBlock = 2
 
-export const jobCheck: Check<JobState> = {
+export const jobCheck: Check<json.Infer<typeof format>> = {
   format,
   begin: ({ retried, workingJobs }) => ({
     jobs: retried?.jobs ?? workingJobs.map((name) => ({ name, dueMs: 0, failures: 0 }))

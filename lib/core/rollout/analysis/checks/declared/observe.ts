@@ -65,7 +65,8 @@ import {
   awaitOldRise,
   awaitRise,
   followStandstill,
-  withEarlierStandstill
+  withEarlierStandstill,
+  type Checked
 } from './standstill.ts'
 import { declaredNotes, describePeerFailure, describeProgress, describeReading } from './text.ts'
 
@@ -108,7 +109,7 @@ function withoutWorseReading(declared: DeclaredChecks): DeclaredChecks {
 
 /** Call it after the checks have observed a window of the new version. Null if no reading is worse. */
 function judgeWorseReading(
-  analysis: Analysis & { readonly declared: DeclaredChecks },
+  analysis: Checked,
   seen: Seen,
   context: AnalysisContext
 ): { readonly row: WorseReadingRow; readonly worse: WorseReading } | null {
@@ -169,7 +170,6 @@ export const worseReadingRows: readonly WorseReadingRow[] = [
     name: 'reading-without-suspension',
     when: { isExempt: true },
     action: 'compare',
-    fault: 'unknown',
     explanation:
       'Nothing waits for this pass, so after it the reading counts only if it differs from those of other nodes.'
   },
@@ -177,14 +177,12 @@ export const worseReadingRows: readonly WorseReadingRow[] = [
     name: 'reading-accepted',
     when: { isExempt: false, isAccepted: true },
     action: 'continue',
-    fault: 'unknown',
     explanation: 'The signers have accepted the reading, so the node no longer compares it.'
   },
   {
     name: 'reading-stays-worse',
     when: { isExempt: false, isAccepted: false, isLasting: true, isUntestable: false },
     action: 'test-previous',
-    fault: 'unknown',
     explanation:
       'The reading stays worse, and no node on another release shows that the change is general, so one member tests the previous version.'
   },
@@ -192,7 +190,6 @@ export const worseReadingRows: readonly WorseReadingRow[] = [
     name: 'reading-suspends-pass',
     when: {},
     action: 'hold',
-    fault: 'unknown',
     explanation:
       'The reading is clearly worse than before the upgrade, so the rollout does not complete, and no follower starts.'
   }
@@ -201,13 +198,11 @@ export const worseReadingRows: readonly WorseReadingRow[] = [
 /** Null unless `ota.json` has `verify.peer` or a reading with `bad`. */
 const format = json.struct({ declared: json.orNull(declaredFormat) })
 
-type DeclaredState = json.Infer<typeof format>
-
 declare module '../../analysis.ts' {
-  interface CheckStates extends DeclaredState {}
+  interface CheckStates extends json.Infer<typeof format> {}
 }
 
-export const declaredCheck: Check<DeclaredState> = {
+export const declaredCheck: Check<json.Infer<typeof format>> = {
   format,
   begin: ({ declaration: given, retried }, settings) => ({
     declared: given && beginDeclared(given.wanted, given.old, retried?.declared ?? null, settings)
@@ -393,7 +388,7 @@ export function checkDeclared(
 
 /** The analysis of a node that leaves the test of the old version to another member; null in its own turn. */
 function awaitTurn(
-  analysis: Analysis & { readonly declared: DeclaredChecks },
+  analysis: Checked,
   { durationMs }: DeclaredWindow,
   context: AnalysisContext
 ): Analysis | null {
@@ -430,7 +425,7 @@ interface BlameAnswer {
 }
 
 function findRegression(
-  analysis: Analysis & { readonly declared: DeclaredChecks },
+  analysis: Checked,
   window: DeclaredWindow & BlameAnswer,
   settings: AnalysisSettings
 ): Regression | null {
@@ -466,7 +461,7 @@ function hasRegressed(
 
 /** Takes a window after one of these checks has found a regression. */
 function attributeDeclared(
-  before: Analysis & { readonly declared: DeclaredChecks },
+  before: Checked,
   window: DeclaredWindow,
   settings: AnalysisSettings,
   context: AnalysisContext

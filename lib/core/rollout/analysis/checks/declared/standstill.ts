@@ -55,14 +55,12 @@ export const standstillRows: readonly FaultRow<
     name: 'standstill-accepted',
     when: { began: 'since-upgrades', rollout: 'widened' },
     action: 'continue',
-    fault: 'unknown',
     explanation: 'The signers have widened the rollout during the standstill, so it goes on.'
   },
   {
     name: 'standstill-after-completion',
     when: { began: 'since-upgrades', rollout: 'completed' },
     action: 'continue',
-    fault: 'unknown',
     explanation:
       'Progress has stopped on all nodes after the rollout completed, so the node keeps its version and lists a problem.'
   },
@@ -70,7 +68,6 @@ export const standstillRows: readonly FaultRow<
     name: 'standstill-since-upgrades',
     when: { began: 'since-upgrades', rollout: 'open', isLasting: true, oldVersion: 'untested' },
     action: 'test-previous',
-    fault: 'unknown',
     explanation:
       'Progress has stopped on all nodes since the upgrades began, so the node blocks the rollout and tests the previous version.'
   },
@@ -78,7 +75,6 @@ export const standstillRows: readonly FaultRow<
     name: 'standstill-unexplained',
     when: {},
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'Progress has stopped on all nodes since the upgrades began, so the node keeps its version and blocks the rollout.'
   }
@@ -99,7 +95,6 @@ export const missingRiseRows: readonly FaultRow<MissingRiseFacts, 'continue' | '
     name: 'rise-awaited',
     when: { began: 'since-upgrades', rollout: 'open', isExempt: false },
     action: 'wait',
-    fault: 'unknown',
     explanation:
       'The reading rose on the old version and has yet to rise on this one, so the node keeps its version and reports no success.'
   },
@@ -107,13 +102,12 @@ export const missingRiseRows: readonly FaultRow<MissingRiseFacts, 'continue' | '
     name: 'rise-not-awaited',
     when: {},
     action: 'continue',
-    fault: 'unknown',
     explanation:
       'The release may be a fix, or has been accepted, so the node waits for a rise only for a limited time.'
   }
 ]
 
-type Checked = Analysis & { readonly declared: DeclaredChecks }
+export type Checked = Analysis & { readonly declared: DeclaredChecks }
 
 /** Under any plan, a chain can need this long to resume after its validators have restarted. */
 const resumeMinMs = 15 * MINUTE

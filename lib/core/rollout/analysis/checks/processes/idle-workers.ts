@@ -19,7 +19,6 @@ import {
   type Activity
 } from './activity.ts'
 import { figure } from '../../usage.ts'
-import type { CheckWindow } from '../check.ts'
 import * as json from '../../../../records/json-format.ts'
 
 const workerFormat = json.struct({
@@ -119,7 +118,11 @@ export function restartedWorkers(check: ActivityCheck, workers = check.watched):
   }
 }
 
-type ActivityWindow = Pick<CheckWindow, 'wholeMs' | 'activities' | 'hasOldWorkers'>
+interface ActivityWindow {
+  readonly wholeMs: number
+  readonly activities: Activities | undefined
+  readonly hasOldWorkers: boolean
+}
 
 /** A release may move jobs to another process, so CPU time far above the usual counts for all. */
 function surplusCpuMs({ usual }: ActivityCheck, activities: Activities): number {

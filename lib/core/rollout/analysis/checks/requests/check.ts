@@ -209,13 +209,11 @@ function badShare({ bad, total }: LimitedShare): number {
 /** Null if the node does not, or no longer, look for a gross failure. */
 const format = json.struct({ gross: json.orNull(grossFormat) })
 
-type GrossState = json.Infer<typeof format>
-
 declare module '../../analysis.ts' {
-  interface CheckStates extends GrossState {}
+  interface CheckStates extends json.Infer<typeof format> {}
 }
 
-export const grossCheck: Check<GrossState> = {
+export const grossCheck: Check<json.Infer<typeof format>> = {
   format,
   begin: ({ isCompared, retried }, settings) => ({
     gross: isCompared ? beginGrossCheck(retried, settings) : null
