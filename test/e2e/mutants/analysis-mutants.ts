@@ -59,7 +59,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
     description: 'a worker that only logs less counts as idle',
     edits: [
       [
-        'core/rollout/analysis/checks/processes/activity.js',
+        'core/rollout/analysis/checks/processes/idle-workers.js',
         'return isUnexplained ||',
         'return true ||'
       ]

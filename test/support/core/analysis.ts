@@ -13,7 +13,7 @@ import {
   type Analysis,
   type Precedent
 } from '../../../lib/core/rollout/analysis/analysis.ts'
-import type { Activity } from '../../../lib/core/rollout/analysis/checks/processes/activity.ts'
+import type { Activity } from '../../../lib/core/rollout/analysis/checks/processes/idle-workers.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
 import { isCheckingWorkers } from '../../../lib/core/rollout/analysis/checks/requests/measuring.ts'
 import { keepBaseline } from '../../../lib/core/rollout/analysis/kept-baseline.ts'

@@ -1,6 +1,6 @@
 /** What real queue workers use, rounded from readings of `/proc` with the apps in `fixtures/examples`. */
 import { SECOND } from '../../../lib/core/base/units.ts'
-import type { Activity } from '../../../lib/core/rollout/analysis/checks/processes/activity.ts'
+import type { Activity } from '../../../lib/core/rollout/analysis/checks/processes/idle-workers.ts'
 
 type Cost = Pick<Activity, 'cpuMs' | 'readBytes' | 'waits' | 'lines'>
 

@@ -1,6 +1,6 @@
 /** Seeded queue workers under the canary analysis, for its tests and for `npm run bench -- gate`. */
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import type { Activity } from '../../../lib/core/rollout/analysis/checks/processes/activity.ts'
+import type { Activity } from '../../../lib/core/rollout/analysis/checks/processes/idle-workers.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { AnalysedNode, route } from './analysis.ts'
 import { activityAt, queues, type QueueProfile } from './queues.ts'

@@ -41,7 +41,7 @@ import {
   observeChecks,
   regressionsOf
 } from './checks/list.ts'
-import { recordActivities, type Activities } from './checks/processes/activity.ts'
+import { recordActivities, type Activities } from './checks/processes/idle-workers.ts'
 import { isOnNewRoutes, withoutPaths } from './checks/requests/failure-scopes.ts'
 import { compareWithBaseline } from './checks/requests/measuring.ts'
 import { isVerificationDue, withVerifyResult, type VerifyResult } from './checks/verify.ts'

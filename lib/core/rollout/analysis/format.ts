@@ -1,6 +1,6 @@
 /** The stored form of a canary analysis and of the measurement history. */
 import * as json from '../../records/json-format.ts'
-import { activityFormat } from './checks/processes/activity.ts'
+import { activityFormat } from './checks/processes/idle-workers.ts'
 import { sharedFormat, type Analysis } from './analysis.ts'
 import type { History, HistoryBlock } from './baseline.ts'
 import type { Attempt, Canary } from './driver.ts'

@@ -4,7 +4,7 @@
  */
 import { MINUTE } from '../../base/units.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
-import type { Activities } from './checks/processes/activity.ts'
+import type { Activities } from './checks/processes/idle-workers.ts'
 import { hasPassed, type Analysis, type Precedent } from './analysis.ts'
 import {
   baselineOf,

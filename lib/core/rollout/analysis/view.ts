@@ -27,9 +27,8 @@ import type { History } from './baseline.ts'
 import { awaitsPeers, awaitsReadings, comparesReadings } from './checks/declared/checks.ts'
 import { declaredGaps } from './checks/declared/text.ts'
 import { blockReasonOf, checks, describeFinding, regressionsOf } from './checks/list.ts'
-import type { Activities } from './checks/processes/activity.ts'
+import { isIdlenessUndecided, type Activities } from './checks/processes/idle-workers.ts'
 import { describeOutputRise } from './checks/processes/error-output.ts'
-import { isIdlenessUndecided } from './checks/processes/idle-workers.ts'
 import { isFailingGrossly } from './checks/requests/gross-failure.ts'
 import {
   earlyResultsOf,

@@ -20,7 +20,7 @@ import {
 import {
   activitiesBetween,
   type Activities
-} from '../../../core/rollout/analysis/checks/processes/activity.ts'
+} from '../../../core/rollout/analysis/checks/processes/idle-workers.ts'
 import { blockMs } from '../../../core/rollout/analysis/baseline.ts'
 import { recordWindow, type TrafficWindow } from '../../../core/rollout/analysis/driver.ts'
 import {

@@ -8,7 +8,7 @@ import type { TrafficPort } from '../../../../lib/core/records/measurement.ts'
 import {
   addActivity,
   noActivity
-} from '../../../../lib/core/rollout/analysis/checks/processes/activity.ts'
+} from '../../../../lib/core/rollout/analysis/checks/processes/idle-workers.ts'
 import { emptyCanary } from '../../../../lib/core/rollout/analysis/driver.ts'
 import { analysisSettings } from '../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { asHotfix, withoutStages } from '../../../../lib/core/rollout/plan/immediate-plan.ts'
