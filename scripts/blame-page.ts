@@ -15,7 +15,7 @@ import {
 import { turnRows } from '../lib/core/blame/turn-rows.ts'
 import { code, table, type Row } from './markdown.ts'
 
-type Rows = readonly (Decision & { readonly when: object; readonly fault?: Fault })[]
+type Rows = readonly (Decision & { readonly when: object; readonly fault?: string })[]
 
 /** Gives the comment of a constant, or of a field as `Type.field`. */
 type Describe = (name: string) => string
@@ -35,7 +35,7 @@ function section(rows: Rows, factsType: string, describe: Describe): Row {
         name,
         Object.entries(when).map(conditionText).join('; ') || 'otherwise',
         action,
-        ...(fault ? [fault] : []),
+        ...(hasFaults ? [fault ?? 'unknown'] : []),
         explanation
       ])
     ),

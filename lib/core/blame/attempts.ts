@@ -4,7 +4,7 @@
  *
  * 1. A row of the table of blame answers the symptom with `test-previous`, and the node goes back.
  * 2. The check that found the symptom watches the old version, and tells `judgeAttempt` what it sees.
- * 3. The node waits, makes the `nextAttempt`, or ends with a verdict, as `attempts.ts` says.
+ * 3. The node waits, makes the `nextAttempt`, or ends with a verdict, as `attemptRows` say.
  *
  * The caller stores the count with the rest of its state, and switches the versions.
  */
@@ -12,7 +12,7 @@ import { MINUTE, SECOND } from '../base/units.ts'
 import { guessedSignals, measuredSignals, type BlameSignal } from './analysis-rows.ts'
 import { findRow, type FaultRow } from './blame.ts'
 
-/** `judgeAttempt` in `attempts.ts` completes them. */
+/** `judgeAttempt` completes them. */
 export interface AttemptFacts {
   /** The symptom. `process`: an exit, a crash loop or a failed probe. `variables`: any failure with new values. */
   readonly signal: BlameSignal | 'process' | 'machine-down' | 'standstill' | 'variables'

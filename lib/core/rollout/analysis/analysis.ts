@@ -120,8 +120,13 @@ export const sharedFormat = json.struct({
   coverage: json.withDefault(coverageFormat, noCoverage)
 })
 
+type Shared = json.Infer<typeof sharedFormat>
+
 /** The fields that all checks share. `CheckStates` adds those that one of them owns. */
-export interface Analysis extends json.Infer<typeof sharedFormat>, CheckStates {}
+export interface Analysis extends Omit<Shared, 'replaced' | 'decidedBy'>, CheckStates {
+  readonly replaced?: Shared['replaced']
+  readonly decidedBy?: Shared['decidedBy']
+}
 
 /** What each version did in about `windowMs`. */
 export interface AnalysisWindow {

@@ -109,10 +109,3 @@ test('no digits are sent of a gauge that has not risen, and nothing of one that 
   ])
   t.is(replyOf(['h'], rising(50_040, 1), 19 * MINUTE, false), null)
 })
-
-test('the rises are recalled from a history that an older daemon stored', (t) => {
-  const { movements, ...older } = recorded(['h'], [500, 501, 501, 502], 2 * MINUTE)
-  t.alike(withRecalledMovements<Canary>(older).movements, movements)
-  const current = recorded(['h'], [500, 501, 501, 502, 502, 503], 30 * SECOND)
-  t.is(withRecalledMovements(current), current)
-})

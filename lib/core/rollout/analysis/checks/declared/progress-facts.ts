@@ -35,9 +35,6 @@ import {
 } from './peer-progress.ts'
 import { meanOf, spanOf, type DeclaredReading } from './readings.ts'
 
-// Collects the facts about a reading that only rises, such as a block height: what it has done on this
-// node since the upgrade, and on other nodes meanwhile. `progress-facts.ts` judges them.
-
 /**
  * Why the reading is taken for progress.
  *

@@ -15,10 +15,6 @@ import { wholePauseMs, type ProgressCheck, type ProgressFacts } from './progress
 import { describeStandstill } from './text.ts'
 import { longPauseMs, standstillMs } from './usual-progress.ts'
 
-// The part of the table of blame for a standstill: a reading that is known to be progress, such as a
-// block height, has stopped on most nodes, or has yet to rise on this one. `standstill.ts` and
-// `standstill.ts` in `` compute the facts.
-
 export interface StandstillFacts {
   /** `at-planned-switch`: the old version had failed, or a hook had held the upgrade for a block height. */
   readonly began: 'before-upgrades' | 'at-planned-switch' | 'since-upgrades'

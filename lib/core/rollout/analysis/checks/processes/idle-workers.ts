@@ -212,9 +212,6 @@ export function isIdle(now: Activity, usual: Activity): boolean {
   return !logsJobs && usesLessCpu(workEnded) && hasLessInput(workEnded)
 }
 
-// Looks for a worker that was steadily busy and falls idle at the upgrade, as one does that listens
-// to the wrong queue. Such a worker neither crashes nor prints errors.
-
 const workerFormat = json.struct({
   name: json.string,
   /** Since the last comparison. */

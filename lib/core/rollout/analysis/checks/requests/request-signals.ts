@@ -108,10 +108,6 @@ export function signalFor(
   return finding ? signals.find((signal) => isSameFinding(finding, signal.finding)) : undefined
 }
 
-// The signals of requests. Every request is compared with the baseline of its own route, so a change
-// in the mix of routes neither hides nor causes an alarm. Each kind of signal exists once for all
-// routes together and, with wider margins, once for each route that has enough requests.
-
 export interface RequestMargins {
   readonly errors: Margins
   readonly latency: Margins
