@@ -252,7 +252,7 @@ function otaJson(): Row {
 }
 
 function blame(path: string): Row {
-  const source = globSync([`${path}/*-rows.ts`, 'lib/core/rollout/analysis/checks/**/*.ts'])
+  const source = globSync([`${path}/*.ts`, 'lib/core/rollout/analysis/checks/**/*.ts'])
     .map((file) => readFileSync(file, 'utf8'))
     .filter((text) => text.includes('explanation:'))
     .join('\n')

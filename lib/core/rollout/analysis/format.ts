@@ -29,7 +29,11 @@ const keptBaseline = json.struct({
   activities: history(json.map(activityFormat))
 })
 
-export const analysisFormat = json.merged<Analysis>([sharedFormat, ...checkFormats])
+export const analysisFormat = json.merged<Analysis>([
+  // The types differ only in that an absent field may also be undefined.
+  { ...sharedFormat, toJson: (analysis) => sharedFormat.toJson(analysis as never) },
+  ...checkFormats
+])
 
 /** The daemon and the updater store the attempt and its id under different names. */
 export function canaryFormat(names: { attempt: string; id: string }): json.Format<Canary> {
