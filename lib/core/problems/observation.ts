@@ -14,8 +14,13 @@ import { unmatchedRoute, type RouteCounts } from '../records/measurement.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
 import type { Observation } from '../records/observation.ts'
 import { blockMs, recordSample, surveyOf, type History } from '../rollout/analysis/baseline.ts'
-import { isUserRoute } from '../rollout/analysis/routes.ts'
-import { emptyRoute, emptySample, requestsOf, type Sample } from '../rollout/analysis/sample.ts'
+import {
+  emptyRoute,
+  emptySample,
+  isUserRoute,
+  requestsOf,
+  type Sample
+} from '../rollout/analysis/sample.ts'
 import {
   endLimits,
   isAbove,

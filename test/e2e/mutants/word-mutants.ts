@@ -37,8 +37,8 @@ export const wordMutants: Readonly<Record<string, Mutant>> = {
   ]),
   'slow-called-fine': mutant('a slow route is called no regression', [
     'core/rollout/analysis/view.js',
-    '.find(isWorse)',
-    '.find(() => false)'
+    'isClearlyWorse(overall(one, analysis))',
+    'false'
   ]),
   'hint-refused': mutant('a hint names logs that the node does not share', [
     `${problems}/remedies.js`,
