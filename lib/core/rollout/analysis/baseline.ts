@@ -71,12 +71,12 @@ export function survey(parts: readonly Sample[]): Survey {
   const risen = new Set(
     [...divisions].flatMap(([name, one]) => ((one?.incidentFrom ?? null) === null ? [] : name))
   )
-  const select = (partsOf: typeof usualParts): Sample => {
+  const select = (choose: typeof usualParts): Sample => {
     if (overall === null && [...divisions.values()].every((one) => one === null)) return calm
     const entries = [...divisions]
-      .flatMap(([name, one]) => routeIn(partsOf(one), name))
+      .flatMap(([name, one]) => routeIn(choose(one), name))
       .map(([name, counts, countedMs]): RouteEntry => {
-        const isInIncident = partsOf === presentParts && risen.has(name)
+        const isInIncident = choose === presentParts && risen.has(name)
         return [name, isInIncident ? withHangsAsErrors(counts) : counts, countedMs]
       })
     const selected = withRoutes({ ...calm, routes: new Map() }, entries)
@@ -250,7 +250,7 @@ export function partsOf({ sample, parts = [sample] }: HistoryBlock): readonly Sa
 /** The sum of the last parts that have so many requests. */
 export function latestOf(parts: readonly Sample[], requests: number): Sample {
   return parts.reduceRight(
-    (sum, part) => (sum.requests < requests ? addSamples(sum, part) : sum),
+    (latest, part) => (latest.requests < requests ? addSamples(latest, part) : latest),
     emptySample
   )
 }

@@ -183,8 +183,8 @@ function passedText(analysis: Analysis): string {
   if (blockReasonOf(analysis) !== null || analysis.declared?.worse) return 'blocks the rollout'
   if (analysis.decidedBy === 'accepted' && analysis.watchMs === 0) return 'accepted by the signers'
   if (activity !== null && isIdlenessUndecided(activity)) return 'checking that workers take jobs'
-  const isRising = resources?.isRising === true || outputs.some(({ rises }) => rises > 0)
-  return isRising ? 'CPU time or error output has risen: checking again' : 'passed'
+  const hasRisen = resources?.isRising === true || outputs.some(({ rises }) => rises > 0)
+  return hasRisen ? 'CPU time or error output has risen: checking again' : 'passed'
 }
 
 function lackOfData({ baseline }: Analysis): string {

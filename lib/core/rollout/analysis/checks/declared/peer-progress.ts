@@ -148,8 +148,8 @@ export function compareProgress(
   const { isGauge, pauseMs, wholePauseMs, ageMs: ownAgeMs, graceMs, spanMs } = own
   const { nodes, margin } = accountsOf(answers, name, own)
   const haveSameValue = (some: readonly Account[]): boolean => {
-    const median = majorityValue(some)
-    const near = some.filter((one) => one.value !== null && Math.abs(one.value - median) <= margin)
+    const common = majorityValue(some)
+    const near = some.filter((one) => one.value !== null && Math.abs(one.value - common) <= margin)
     return isMajority(near, some)
   }
   const risen = nodes.filter(({ agesMs }) => agesMs.length > 0)

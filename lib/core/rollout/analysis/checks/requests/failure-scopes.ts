@@ -182,12 +182,12 @@ export function withoutPaths(sample: Sample, names: readonly string[]): Sample {
   const all = Object.entries(unmatched?.paths ?? {})
   const left = all.filter(([name]) => names.includes(name))
   if (unmatched === undefined || left.length === 0) return sample
-  const count = (key: 'failures' | 'refusals'): number =>
+  const countOf = (key: 'failures' | 'refusals'): number =>
     Math.min(
       unmatched[key],
       left.reduce((sum, [, counts]) => sum + counts[key], 0)
     )
-  const [failures, refusals] = [count('failures'), count('refusals')]
+  const [failures, refusals] = [countOf('failures'), countOf('refusals')]
   const rest = {
     ...unmatched,
     failures: unmatched.failures - failures,
