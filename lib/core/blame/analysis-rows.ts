@@ -1,4 +1,8 @@
-/** The part of the table of blame for what the canary analysis measures or guesses. */
+/**
+ * The rules for a finding of the canary analysis, that is, something that is worse than on the previous
+ * version. The first row whose `when` matches the facts gives the action: roll back to test the previous
+ * version, block the rollout and ask the signers, wait, or continue. `fault` says what is to blame.
+ */
 import type { FaultRow } from './blame.ts'
 
 /**
@@ -56,7 +60,7 @@ export interface AnalysisFacts {
    * the switch. Or it was unproven, and had the same finding in anything but failed requests.
    */
   readonly isOldVersionNoBetter: boolean
-  /** Most requests, or nearly all of one path, get a server error that the previous version did not give. Without a baseline, fewer are enough. */
+  /** Most requests, or nearly all of one path, get a new server error. Without a baseline, fewer suffice. */
   readonly isGross: boolean
   /** A minority of the requests fail, and the previous version had too few to show whether that is usual. */
   readonly mayBeUsual: boolean

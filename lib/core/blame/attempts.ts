@@ -370,7 +370,7 @@ export interface Attempts {
 
 export const noAttempts: Attempts = { attempt: 0, uncountedAttempts: 0, confirmations: 0 }
 export const attemptsMax = 5
-/** The time between two attempts. One outage must not fail both, which a working restart of the old version rules out. */
+/** The pause between two attempts, so that one outage does not fail both. A good restart shortens it. */
 export const spacingMs = { usual: 2 * MINUTE, afterRestart: 10 * SECOND }
 /** However often a machine has gone down with the old version, five passed tests blame the release. */
 const confirmationsMin = -3

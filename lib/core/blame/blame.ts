@@ -1,7 +1,7 @@
 /**
- * The table of blame decides whose fault a failure is, and what the node does about it. Its parts
- * are the files `*-rows.ts`. For each question, one function computes the facts, the rows answer,
- * and the caller carries the answer out.
+ * The table of blame decides whose fault a failure is, and what the node does about it. Its parts are lists
+ * of rules, called rows, such as those in `*-rows.ts`. For each question, one function computes the facts,
+ * `findRow` picks the first row that matches them, and the caller carries out that row's action.
  */
 import { assert } from '../base/assert.ts'
 

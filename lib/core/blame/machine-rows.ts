@@ -1,4 +1,7 @@
-/** The part of the table of blame for a machine that keeps going down. */
+/**
+ * The rules for a machine that keeps going down soon after a release has started: test the previous version,
+ * or start the release again. The first row whose `when` matches the facts decides.
+ */
 import type { FaultRow } from './blame.ts'
 
 /** `cutover/edges/unclean-stops.ts` computes them. */

@@ -1,6 +1,8 @@
 /**
- * The part of the table of blame for the other questions. Each has its own facts, which one function
- * computes, and its own actions.
+ * Small decision tables about failures, each under the question that it answers. The first row whose `when`
+ * matches the facts decides. The trial is the time after a handover in which a failure causes a rollback, and
+ * a late failure comes after it. A group is a cluster of nodes under `maxUnavailable`, each of which is a
+ * member. A completed release is one whose rollout has finished.
  */
 import type { Row } from './blame.ts'
 import type { ProcessFacts } from './process-rows.ts'

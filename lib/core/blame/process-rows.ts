@@ -1,4 +1,9 @@
-/** The part of the table of blame for exits, crash loops and failed probes. */
+/**
+ * The rules for a process that exits, keeps crashing or fails its health probe. The first row whose `when`
+ * matches the facts gives the action, and `fault` says what is to blame. The trial is the time after a
+ * handover in which a failure causes a rollback. A group is a cluster of nodes (members) that limits how many
+ * may be down, so a member needs its turn to stop its app.
+ */
 import type { FaultRow } from './blame.ts'
 
 /** `processFacts` in `cutover/failure-blame.ts` computes them. */
@@ -61,7 +66,7 @@ export interface ProcessRow extends FaultRow<
   ProcessFacts,
   'roll-back' | 'test-previous' | 'retry' | 'wait'
 > {
-  /** In a trial, the node holds the failure, and asks the table again as its group answers. */
+  /** During a trial, the node postpones acting on the failure, and asks again as other members answer. */
   readonly isHeld?: true
   /** After a trial, the answer stands for as long as the failure lasts. */
   readonly excuse?: 'host' | 'dependency' | 'restart'

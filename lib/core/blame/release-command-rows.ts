@@ -1,6 +1,7 @@
 /**
- * The part of the table of blame for the release command. A migration that has failed for its own
- * reasons may be unsafe to repeat, and may have broken the old version, so each repeat needs evidence.
+ * The rules for a failed release command, such as a database migration; the first matching row decides. A
+ * failed migration may be unsafe to repeat, so a repeat needs evidence of an outage or of another node's
+ * lock. `ReleaseCommandEvidence` collects that from the runs and from the installed version's health.
  */
 import { MINUTE, SECOND } from '../base/units.ts'
 import type { Row } from './blame.ts'
@@ -12,7 +13,10 @@ export interface ReleaseCommandFacts {
   readonly isFirstInstall: boolean
   /** The retries of a first install, or the two repeats after an `unknown` error, are not used up. */
   readonly hasRetriesLeft: boolean
-  /** Another member runs its own command or has gone first with this release, and the time for waiting for a lock is not used up. After an error of the command's own, only a member of the same channel counts. */
+  /**
+   * Another member runs its own command or has gone first with this release, and the wait for a lock is not
+   * over. After an `own` error, only a running command of the same channel counts.
+   */
   readonly mayBeLocked: boolean
   /** A later release may have migrated a shared database. */
   readonly mayBeBehind: boolean

@@ -1,6 +1,7 @@
 /**
- * The part of the table of blame for a symptom that several members have. One of them tests the old
- * version and one makes the second attempt, so that an outage restarts one node, and users meet a fault once more.
+ * The rules for a symptom that several members (invited nodes) have; the first matching row decides. One
+ * member rolls back to test the old version, and one installs the release again (the second attempt). So an
+ * outage restarts only one node, and a bad release is tried again on only one.
  */
 import type { FaultRow } from './blame.ts'
 

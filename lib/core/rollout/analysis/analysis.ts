@@ -1,4 +1,9 @@
-/** The state of one node's canary analysis of one release. */
+/**
+ * The state of one node's canary analysis, which compares a release with the old version, window by window. A
+ * finding is something that a check has found to be worse. The node then rolls back and tests the old
+ * version; if that works, it installs the release again (a further attempt) to confirm the finding. A pass
+ * follows within about the plan's period, and a watch for late regressions follows the pass.
+ */
 import { isLastAttempt } from '../../blame/attempts.ts'
 import { hasShownWork } from './checks/declared/checks.ts'
 import { emptySample, sampleFormat, type Sample } from './sample.ts'
@@ -16,7 +21,7 @@ const countFormat = json.struct({ failed: json.number, requests: json.number })
 
 const questionFormat = json.struct({
   text: json.string,
-  /** False for a fact on a node that cannot roll back. */
+  /** Whether the text is published as a question that the signers can answer. */
   isGuess: json.boolean,
   ageMs: json.number,
   /** The age at which the node rolls back; null if it never does. */
@@ -27,19 +32,19 @@ const questionFormat = json.struct({
 export type BlockingFinding = json.Infer<typeof questionFormat>
 
 const replacedFormat = json.struct({
-  /** What it did just before the switch. */
+  /** Its requests just before the handover. */
   before: sampleFormat,
   isProven: json.boolean,
   /** Whether it printed far more errors than the last proven version. */
   hasPrintedMore: json.boolean,
   /** The baseline once the incident has ended. */
   usual: sampleFormat,
-  /** The release's own recent requests, and the latest of them while those fail far less. */
+  /** `since`: the release's recent requests. `drop`: the latest ones, while far fewer of those fail. */
   since: countFormat,
   drop: countFormat
 })
 
-/** The version that a release has replaced, if that was in an incident or unproven. */
+/** The replaced version, if it had an incident or was unproven (neither passed here nor completed). */
 export type ReplacedVersion = json.Infer<typeof replacedFormat>
 
 const regressionFormat = json.struct({
@@ -74,7 +79,7 @@ export const sharedFormat = json.struct({
   attempt: json.count,
   uncountedAttempts: json.withDefault(json.count, 0),
   confirmations: json.count,
-  /** No node had passed it on real traffic. */
+  /** When the attempt began, no node had passed the release on real traffic. */
   isFirstStage: json.withDefault(json.boolean, true),
   /** No node had succeeded, even without traffic. */
   isFirstNode: json.withDefault(json.boolean, true),
@@ -115,7 +120,7 @@ export const sharedFormat = json.struct({
   question: json.orNull(questionFormat),
   /** Whether the node has rolled back because nobody answered, so that it need not ask again. */
   wasUnanswered: json.withDefault(json.boolean, false),
-  /** The name of the last row of the table of blame that this attempt has carried out. */
+  /** The rule (a row of the tables in `lib/core/blame`) that this attempt has last carried out. */
   decidedBy: json.optional(json.string),
   coverage: json.withDefault(coverageFormat, noCoverage)
 })
@@ -142,7 +147,7 @@ export function enter(analysis: Analysis, state: AnalysisState): Analysis {
   return { ...analysis, ...times, state, windows: 0, recent: emptySample }
 }
 
-/** Ends every comparison. The caller keeps the one that the check of the old version needs. */
+/** Records a finding and ends all comparisons. The caller restores any that it needs for the old version. */
 export function regress(analysis: Analysis, finding: Finding): Analysis {
   // The second attempt has passed the check that failed the first, so a finding of another check repeats nothing.
   const { repeats, confirmations } = analysis
@@ -189,7 +194,7 @@ export function isVerified(analysis: Pick<Analysis, 'verification' | 'declared'>
   )
 }
 
-/** Whether the new version has yet to finish the command. */
+/** Whether the `verify` command has yet to finish on the new version. */
 export function awaitsVerification({ state, verification }: Analysis): boolean {
   return state === 'measuring' && verification?.result === 'pending'
 }

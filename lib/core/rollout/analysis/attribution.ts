@@ -1,6 +1,8 @@
 /**
- * Follows a regression until it is attributed. It tells the table of blame how the old version
- * fares, and carries out the answer.
+ * Decides whether a regression is the release's fault or an outage. After the rollback, a check reports how
+ * the old version fares. This file looks that up in the table of blame (`attemptRows`, where the first
+ * matching row gives the action), and moves the analysis to its next state: wait, install the release again
+ * (a further attempt), or give a verdict.
  */
 import {
   attemptRows,
@@ -20,9 +22,9 @@ import { isSameFinding } from './finding.ts'
 /** Whether the version that serves shows the regression; null while that is unknown. */
 export type Recovery = 'recovered' | 'affected' | null
 
-/** The node waits this many periods for the old version to recover. */
+/** The node waits this many analysis periods for the old version to recover. */
 const outagePeriods = 4
-/** If the versions take turns instead, this many attempts last at least as long. */
+/** If the node alternates between the versions instead, that wait ends after this many attempts. */
 const attemptsPerOutage = 24
 export const alternatingRow = 'migration-or-outage'
 /** In place of a row's name, if a person has ended the wait. */
@@ -57,7 +59,7 @@ export function actionOf({ decidedBy }: Analysis): AttemptRow['action'] | undefi
   return attemptRows.find(({ name }) => name === decidedBy)?.action
 }
 
-/** Call it after each window. Ends the wait in an outage, or gives the new version its turn. */
+/** Call it after each window. In an outage, ends an overdue wait, or alternates to the new version. */
 export function followOutage(
   analysis: Analysis,
   settings: AnalysisSettings,
@@ -113,7 +115,7 @@ export function attribute(
 function endWait(before: Analysis, settings: AnalysisSettings, context: AnalysisContext): Analysis {
   const { control } = before
   const next = judge(before, { oldVersion: 'fails', course: 'lasting' }, context)
-  // Output that never ends is no noise of a start, which the next attempt might repeat.
+  // Errors that never ended were not start-up noise, so the next attempt gets no allowance for them.
   const outputs = before.outputs.map((check) => ({ ...check, noisyStart: null }))
   if (!hasNewBaseline(next)) return { ...next, outputs }
   const baseline = isMeasurable(control, settings) ? control : before.baseline

@@ -1,6 +1,7 @@
 /**
- * A node's recent measurements of each version, and what they show route by route: how the version
- * usually behaves, and how it behaves now.
+ * Records each version's recent requests in blocks of two minutes, and derives from them the baseline with
+ * which a new release is compared. Route by route, `survey` separates the usual behaviour from incidents,
+ * which are times with clearly more failures than usual.
  */
 import { median } from '../../base/collections.ts'
 import { MINUTE } from '../../base/units.ts'
@@ -144,7 +145,7 @@ function routeIn(parts: readonly Sample[], name: string): readonly RouteEntry[] 
   return requestsOf(counts) > 0 || name === unmatchedRoute ? [[name, counts, countedMs]] : []
 }
 
-/** Replaces routes. The share of errors is that of a moment, whatever time each route covers. */
+/** Replaces these routes. Routes may cover different times, so the share of errors comes from their rates. */
 function withRoutes(sample: Sample, entries: readonly RouteEntry[]): Sample {
   if (entries.length === 0) return sample
   const routes = new Map(sample.routes)
@@ -161,7 +162,7 @@ function withRoutes(sample: Sample, entries: readonly RouteEntry[]): Sample {
   return { ...next, requests, errors: Math.round(requests * Math.min(1, share || 0)) }
 }
 
-/** Takes `present`'s counts of each route that `follows` selects. `isOutdated`: the baseline's are known to be. */
+/** Takes the routes that `follows` selects from `present`. `isOutdated`: the baseline's counts are stale. */
 export function withPresent(
   baseline: Sample,
   present: Sample,
@@ -208,7 +209,7 @@ export const blockMs = 2 * MINUTE
 export const blocksPerRelease = 30
 const maxRoutesPerBlock = 128
 const maxPartsPerBlock = 8
-/** A needless part only takes room, so this is far less than an incident needs. */
+/** The log-likelihood ratio that starts a new part. It is low, since a needless part only takes room. */
 const partEvidence = 4
 
 /** Idle time adds no blocks, so a quiet service keeps a longer history. */
@@ -247,7 +248,7 @@ export function partsOf({ sample, parts = [sample] }: HistoryBlock): readonly Sa
   return parts
 }
 
-/** The sum of the last parts that have so many requests. */
+/** The sum of the newest parts, back to the one with which it reaches `requests`. */
 export function latestOf(parts: readonly Sample[], requests: number): Sample {
   return parts.reduceRight(
     (latest, part) => (latest.requests < requests ? addSamples(latest, part) : latest),

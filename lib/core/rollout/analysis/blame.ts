@@ -1,4 +1,8 @@
-/** States what the analysis has found in the terms of the table of blame. */
+/**
+ * Asks the table of blame what to do about a finding (something that a check has found to be worse). That
+ * table, `analysisRows`, is a list of rules, or rows, whose first match gives the action: test the previous
+ * version, ask the signers, wait or continue. This file computes the facts that the rows match.
+ */
 import { memoize } from '../../base/memoize.ts'
 import {
   analysisRows,
@@ -85,7 +89,7 @@ export function blameFor(
   })
 }
 
-/** A simulation asks the same in every window. */
+/** A cache, since a simulation repeats the same lookup in every window. */
 const knownActions = memoize(
   (_context: AnalysisContext) => new Map<BlameSignal, AnalysisRow['action']>()
 )

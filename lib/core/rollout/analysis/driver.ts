@@ -1,6 +1,8 @@
 /**
- * Runs canary analyses from what is installed and what was measured. The daemon, the updater and
- * the simulator supply those two, and roll back while the state is `regressed`.
+ * Runs a node's canary analysis: records each window (time slice) of measurements, begins an attempt whenever
+ * a release is installed, and gives the windows to the checks. The daemon, the updater and the simulator
+ * supply the inputs, and roll back while the state is `regressed`. A version is proven once it has passed
+ * here or its rollout has completed; the baseline comes from the last proven one.
  */
 import { cached, memoize } from '../../base/memoize.ts'
 import type { NodeImpact } from '../../records/node-pace.ts'
@@ -59,7 +61,7 @@ import { isConfirmedElsewhere, noMembers } from './turns.ts'
 import { recordUsage, type Usage } from './usage.ts'
 import { withCoverage } from './view.ts'
 
-/** Call it after each step of an analysis, which has led from `before` to `analysis`. */
+/** Opens, ages or closes the question to the signers about a regression. Call it after each update. */
 function followQuestion(
   before: Analysis,
   analysis: Analysis,
@@ -103,7 +105,7 @@ function reasonOf({ replaced, finding }: Analysis, context: AnalysisContext): st
     : 'as on the previous version, which never passed'
 }
 
-/** Nothing is watched afterwards, since every check would find the accepted regression again. */
+/** Passes a release whose regression the signers accept. No watch follows, since it would find that again. */
 function accept(analysis: Analysis, decidedBy: string): Analysis {
   const ended = { declared: null, verification: null, finding: null, route: null }
   return { ...enter(endChecks(analysis), 'passed'), ...ended, decidedBy }
@@ -453,7 +455,7 @@ export function beginAnalysis(
     ...beginChecks({ ...noInputs, ...start.inputs, retried }, settings),
     ...start.states
   }
-  // An unproven version is no control either.
+  // An unproven old version is not fit for comparison, so it gets no share of the traffic.
   const isSplit =
     settings.splitPpm > 0 && settings.policy !== 'off' && start.replaced?.isProven !== false
   return isSplit ? analysis : compareWithBaseline(analysis, settings)

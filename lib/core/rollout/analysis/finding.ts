@@ -1,4 +1,7 @@
-/** What a check has found. Only this file knows the names under which findings are stored and shown. */
+/**
+ * A finding names what a check of the canary analysis has found to be worse than on the old version. Only
+ * this file knows the names under which findings are stored and shown.
+ */
 import * as json from '../../records/json-format.ts'
 import { sentences } from '../../records/released-sentences.ts'
 

@@ -1,6 +1,8 @@
 /**
- * A release can break its predecessor on every node, for example by migrating a shared database. So a
- * node keeps the old version's measurements from the moment at which the release begins anywhere.
+ * A release can break its predecessor on every node, for example by migrating a shared database. So a node
+ * keeps the old version's measurements from the moment at which the release begins anywhere. It also chooses
+ * between that copy and recent measurements as the baseline. A version is proven once it has passed here or
+ * its rollout has completed.
  */
 import { MINUTE } from '../../base/units.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'

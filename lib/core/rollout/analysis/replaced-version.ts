@@ -1,4 +1,8 @@
-/** Compares a release with the version that it has replaced, if that was in an incident or unproven. */
+/**
+ * Tells whether a rollback would help if the replaced version was itself doubtful: in an incident (failing
+ * more requests than usual), or unproven (it neither passed here nor completed its rollout). If that version
+ * was no better, the node keeps the new release despite a regression, and asks the signers.
+ */
 import { HOUR } from '../../base/units.ts'
 import { unmatchedRoute } from '../../records/measurement.ts'
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
@@ -31,11 +35,11 @@ import { allRoutes, isOnNewRoutes } from './checks/requests/failure-scopes.ts'
 import type { AnalysisContext } from './blame.ts'
 import type { Usage } from './usage.ts'
 
-/** Staying is the safer error, so a small difference is enough. */
+/** Keeping the release is the safer mistake, so a small difference makes the old version the worse one. */
 const worseLimits = { factor: 1.25, evidence: 3 }
-/** Older requests of the release count less, so that it can become the worse version. */
+/** The release's tally is scaled down to this many requests, so that recent ones outweigh old ones. */
 const recentRequests = 2_000
-/** An incident on a route that fails none of so many requests harms nobody now. */
+/** An incident on a route is over if none of this many latest requests has failed there. */
 const latestRequests = 200
 /** A healthy app's share of failures varies from minute to minute, but stays below both of these. */
 const variation = { factor: 4, share: 0.1 }

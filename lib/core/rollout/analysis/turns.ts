@@ -1,4 +1,9 @@
-/** Lets members that have the same symptom take turns. Each states its step in its status. */
+/**
+ * Coordinates members (invited nodes) on which a release shows the same symptom, so that an outage does not
+ * restart them all. One rolls back to test the old version, and one installs the release again (the second
+ * attempt). Each publishes its `Step` in its status. The functions here read the others' steps, and look up
+ * in the rules `turnRows` whether this node acts or waits.
+ */
 import { MINUTE } from '../../base/units.ts'
 import { findRow } from '../../blame/blame.ts'
 import { isBeyondChance } from '../../grounds/tally.ts'
@@ -77,7 +82,7 @@ export function stepOf(
   return step === null || step === 'failing' || step === 'passed' ? 'worse' : step
 }
 
-/** One that has yet to pass may be warming up. It raises no alarm, but others' passes must not widen the rollout meanwhile. */
+/** Also counts a reading that may only be warming up, so that the rollout does not widen meanwhile. */
 function hasWorseReading({ declared, state, isFirstNode }: Analysis): boolean {
   if (declared === null) return false
   const isLaterCanary = state === 'measuring' && declared.isAwaited && !isFirstNode

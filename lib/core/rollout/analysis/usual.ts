@@ -1,4 +1,7 @@
-/** Tells the times at which requests failed as usual from incidents. `status` and the verdict both use it. */
+/**
+ * Divides a series of request counts into stretches with a similar share of failures, to tell usual failures
+ * from incidents (stretches with clearly more). Both `status` and the canary analysis use it.
+ */
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { ln, upperBound } from './sequential-test.ts'
 
@@ -19,9 +22,9 @@ export const riseLimits: RiseLimits = { factor: 2, evidence: 12 }
 /** A rise has ended once it would have failed about this many more requests. */
 export const endLimits: RiseLimits = { factor: 2, evidence: 7 }
 export const minRise = { failed: 5, share: 0.01 }
-/** So many failures are never usual. */
+/** If at least this share of the requests fails, that is taken for an outage and not as usual. */
 export const outageShare = 0.25
-/** An incident comes and goes once it has come so often, with pauses no longer than this. */
+/** An incident counts as recurring after `count` bursts, with pauses of at most `pauseMs`. */
 const recurring = { count: 3, pauseMs: 10 * MINUTE }
 /** If failures have fallen within this time, the last reading is taken to include the incident's end. */
 const lastReadingMs = 35 * SECOND

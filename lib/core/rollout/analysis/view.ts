@@ -1,6 +1,7 @@
 /**
- * Describes a canary analysis for `status` and `why`: its state, what it waits for, and whether the
- * version looks worse meanwhile. No decision depends on it.
+ * Describes a canary analysis for `status` and `why`: its state, what it waits for, and whether the version
+ * looks worse meanwhile. No decision depends on it. A finding is a regression that a check has found, and a
+ * signal is a share of bad requests with a limit.
  */
 import { formatDuration } from '../../base/quantities.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'

@@ -1,7 +1,8 @@
 /**
- * Decides when a node takes a rollout's outcome from others in place of its own evaluation. A node
- * that was offline, for example, has missed the reports, and follows the verdicts of the nodes that
- * saw them. `../outcome/outcome.ts` lists what a node can believe, and from whom.
+ * Decides when a node adopts a rollout's outcome from others, in place of its own evaluation (its run). A
+ * node that was offline, for example, has missed the reports, and follows the verdicts, which are other
+ * nodes' signed statements of the outcome. `../outcome/outcome.ts` lists what a node can believe, and from
+ * whom.
  */
 import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
@@ -43,7 +44,7 @@ import { intermittentProgress } from '../outcome/intermittent-progress.ts'
 import { networkRules } from '../../evidence/modes.ts'
 import { worksHere } from '../reporting/fault-attribution.ts'
 
-/** A larger fleet is not told the outcome of a staged plan by fewer nodes than this. */
+/** A staged plan's outcome is adopted from this many verdicts, or from a quarter of a smaller fleet. */
 const stagedVotersMin = 16
 
 const askMs = 30 * SECOND

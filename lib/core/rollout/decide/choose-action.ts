@@ -1,3 +1,9 @@
+/**
+ * Chooses what this node does next: roll back, download, test, upgrade, restart or wait. In the live (open)
+ * rollout it also enrols the node, which announces its role: a canary that upgrades in its turn, or a
+ * baseline node that stays on the old version for comparison. To stage a release is to download and unpack
+ * it.
+ */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { rollbackDelayMs } from '../../evidence/draws.ts'
 import {

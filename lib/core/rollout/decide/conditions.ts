@@ -1,4 +1,8 @@
-/** Evaluates the conditions for installing a release, which `ota-node why` lists. */
+/**
+ * Evaluates the conditions for installing a release, which `ota-node why` lists. Among them, `place` is the
+ * node's turn in the order, `shadow` the test starts before the first upgrade, `gate` the evidence of other
+ * nodes, and `jitter` a random delay. A `Turn` has a ground if some rule permits the switch of versions.
+ */
 import { equal } from '../../base/bytes.ts'
 import { exposureWait } from '../progress/exposure.ts'
 import { firstPlaceBlock } from '../progress/small-plan-progress.ts'
@@ -216,7 +220,7 @@ function fleetConditions(
   return run === null ? { ready } : { ...liveConditions(context, run, turn), jitter, ready }
 }
 
-/** Explains the switch rule's answer. A node without a ground is told all that stands in its way. */
+/** The conditions of a live rollout. If the node may not switch, they list everything in its way. */
 function liveConditions(context: RolloutContext, run: Run, turn: Turn): ConditionResults {
   const { input, facts } = context
   const { ground, awaits } = turn

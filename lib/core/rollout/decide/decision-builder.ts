@@ -1,10 +1,14 @@
+/**
+ * Collects the results of one call of `decide`: the reports to publish (evidence), and the changes to the
+ * node's stored memory, which has a `Run` with the state of each rollout.
+ */
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { EraSignalMemory, FollowerDelay, RolloutMemory, Run } from '../state/memory.ts'
 import type { EvidenceUpdate } from '../reporting/own-evidence.ts'
 
-/** Collects a decision's evidence and memory updates. Unchanged memory keeps its identity. */
+/** Unchanged memory keeps its object identity. */
 export class DecisionBuilder {
   #input: DecideInput
   readonly evidence: EvidenceDraft[] = []

@@ -1,4 +1,7 @@
-/** Chooses the release for a node that runs none: the release in service, and never an older one. */
+/**
+ * Chooses the release for a node that runs none. That is normally the release in service, the newest whose
+ * rollout has completed, or a newer one if it cannot be fetched or started.
+ */
 import { equal } from '../../base/bytes.ts'
 import { expectedDuration } from '../plan/duration.ts'
 import { authorityCheckInput } from '../progress/context.ts'

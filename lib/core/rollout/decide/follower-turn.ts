@@ -1,10 +1,8 @@
 /**
- * Keeps the followers of a public network from restarting together. A follower waits twice: for its
- * time in the plan's `followerSpread`, and then for a delay that depends on the number of followers.
- *
- * The second delay passes only while the follower could otherwise upgrade. However many followers
- * become free at once, as at the end of a stage, a pause or a closed window, they begin at the same
- * low rate.
+ * Keeps followers (nodes without an invite, which upgrade after the members) from restarting together. A
+ * follower waits for its time in the plan's `followerSpread`, and then for a delay that grows with the number
+ * of followers. That delay runs only while it could otherwise upgrade, so the end of a pause or of a stage
+ * does not release all followers at once.
  */
 import { toHex } from '../../base/bytes.ts'
 import { median } from '../../base/collections.ts'

@@ -1,4 +1,8 @@
-/** Determines the next step towards installing one release. */
+/**
+ * Determines the next action towards installing one release: download (stage) it, run a shadow (a test start
+ * without traffic), upgrade, or wait. An upgrade needs all conditions met, and a ground, which names the rule
+ * that permits the switch of versions.
+ */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { once } from '../../base/memoize.ts'
 import { prefetchMs } from '../../evidence/draws.ts'
@@ -142,12 +146,9 @@ function shouldPrefetch({ input, facts, wakeup }: RolloutContext, run: Run | nul
   return wakeup.reached(run.seenMs + prefetchMs(facts.id, input.self.nodeKey, plan.prefetchMs))
 }
 
-// Lets a node of a queue do its shadow run while the nodes before it are measured, so that it can
-// upgrade as soon as its turn comes.
-
 /**
- * Only the nodes of the next step take part, and only once another node has passed its shadow run.
- * A release that harms a machine even in the jail therefore still reaches one node first.
+ * Whether a queued node does its shadow run ahead of its turn. Only those that are next do, once another node
+ * has passed its own, so a release that harms a machine even in the jail still reaches one node first.
  */
 export function isEarlyShadowDue(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context

@@ -1,4 +1,8 @@
-/** Collects the facts about this node and a release, and asks the switch rule for a ground. */
+/**
+ * Decides whether this node may switch to a release now. It collects the facts for `findGround` (the switch
+ * rule), which returns a ground, the reason that permits the switch, or else what the node must wait for. A
+ * `Place` is the node's standing in the rollout order, and its group is the cluster that its app belongs to.
+ */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import {
   findGround,

@@ -1,4 +1,8 @@
-/** Finds the release that is in service in a channel, from the outcomes of its rollouts. */
+/**
+ * Finds a channel's release in service, the newest whose rollout has completed, and what depends on that: the
+ * outcomes that new signed statements record, the releases that a seeder keeps, and which release an
+ * ambiguous label means.
+ */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { networkRules } from '../../evidence/modes.ts'
 import type { NamedOutcomes } from '../../records/authority/release-extensions.ts'

@@ -1,7 +1,8 @@
 /**
- * Derives the state of a rollout among programs that are rarely online. It depends only on the
- * signed dates, the reports and the time, so a program that runs for a second reaches the same
- * result as one that has watched for days.
+ * Derives the state of a rollout among programs that are rarely online. It depends only on the signed dates,
+ * the reports and the time, so a program that runs for a second reaches the same result as one that has
+ * watched for days. A stage has a number of places (installations that may take the release). It ends after a
+ * quota of passes and its bake time.
  */
 import { HOUR, PPM, SECOND } from '../../base/units.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
@@ -44,7 +45,7 @@ export interface IntermittentProgress {
 const briefBakeMs = HOUR
 /** After this many bakes, a stage is judged by the installations that have turned up. */
 const overdueBakes = 3
-/** A hotfix is offered to one of this many installations at a time. */
+/** A hotfix is offered to one in this many installations at a time. */
 const nodesPerOffer = 100
 /** The most at a time, which keeps all offers among the 200 installations that report. */
 const hotfixWidthMax = 12

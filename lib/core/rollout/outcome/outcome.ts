@@ -1,6 +1,7 @@
 /**
- * Answers "how did this rollout end?". `sources` lists everything that a machine believes, in order
- * of precedence, and who believes it. The first source with an answer wins.
+ * Answers "how did this rollout end?". `sources` lists everything that a machine believes, in order of
+ * precedence, and who believes it. The first source with an answer wins. A verdict is a node's signed
+ * statement of the outcome, and a run is this node's own evaluation of the reports.
  */
 import { cached } from '../../base/memoize.ts'
 import type { DecideInput } from '../state/input.ts'
@@ -72,7 +73,7 @@ function ask(question: Question, input: Knowledge, facts: ReleaseFacts): Rollout
   )
   for (const source of accepted) {
     const answer = source(input, facts)
-    // A run has needed its proof already.
+    // The node's own run was checked for proof when it completed.
     const needsProof = answer === 'completed' && source !== ownRun
     if (answer !== null && (!needsProof || findProof(input, facts) !== null)) return answer
   }

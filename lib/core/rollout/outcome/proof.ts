@@ -1,6 +1,7 @@
 /**
- * Only proof completes a rollout. A plan says how many successes it needs and when it ends, and
- * `outcome.ts` whose word a machine believes. Neither can complete a rollout that `findProof` refuses.
+ * The last check before a rollout counts as completed: there must be proof, usually a member's report that it
+ * has passed the release. It applies whatever the plan, a command or another source of outcomes says. `Proof`
+ * lists the accepted kinds.
  */
 import { equal } from '../../base/bytes.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'

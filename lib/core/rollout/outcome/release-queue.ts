@@ -1,4 +1,7 @@
-/** Determines which release of a channel is being rolled out and which are queued. */
+/**
+ * Determines which release of a channel is live (being rolled out) and which are queued behind it. A node
+ * joins the rollout that other nodes have begun, and otherwise takes the newest release.
+ */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { compareOrder, compareToInstalled } from '../../trust/state/release-order.ts'
 import { findStoredRelease } from '../../trust/state/derive-state.ts'

@@ -1,4 +1,9 @@
-/** The sources from which a machine can learn how a rollout ended. `outcome.ts` says who believes each. */
+/**
+ * The sources from which a machine can learn whether a rollout completed or halted. Each returns an outcome,
+ * or null if it cannot tell, and `outcome.ts` says who believes it. Most count verdicts, the nodes' signed
+ * statements of the outcome. In an open network anyone can sign one, so there they only choose the release of
+ * a node that has no app, and tell publishers which release that is.
+ */
 import { equal } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
@@ -24,9 +29,6 @@ import {
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
 import { intermittentProgress } from './intermittent-progress.ts'
 import { finalVerdictsOf, isMember, majorityVerdictOf, namedIn } from './verdicts.ts'
-
-// Weighs the claims that a rollout has completed in an open network. Anyone can sign one, so they
-// only choose the release of a node that has no app, and tell publishers which release that is.
 
 /** Whether more nodes say that the rollout has completed than contradict that. */
 export function isCompletedByMajority(input: MembersInput, facts: ReleaseFacts): boolean {

@@ -1,7 +1,7 @@
 /**
- * The verdicts on a rollout that still count. One member can halt a release only while its nodes
- * watch it. A signer chooses its verdict's date, so that date cannot show that a halt came in time.
- * The others show it: members that hear of a halt in time follow it, and sign it too.
+ * Selects the verdicts (nodes' signed statements that a rollout completed or halted) that still count. One
+ * member can halt a completed release only during the watch period. Its own date cannot prove that it was in
+ * time, so its halt expires unless another member or the signers confirm it.
  */
 import { toHex } from '../../base/bytes.ts'
 import { cached } from '../../base/memoize.ts'

@@ -1,4 +1,7 @@
-/** Tells which members of a rollout are broken, and whether they go first. */
+/**
+ * Tells whether broken members may upgrade first, and which members have yet to upgrade. A member is an
+ * invited node. It is broken if a bad release has left it on a version that does not work.
+ */
 import { equal } from '../../base/bytes.ts'
 import { censusMax, type CensusMember } from '../../evidence/census/census-set.ts'
 import { channelMembers, isOffline } from '../state/members.ts'

@@ -1,4 +1,9 @@
-/** The context in which a rollout is evaluated, and the queries shared by all plan types. */
+/**
+ * The context in which one node evaluates a rollout, and the queries that all plans share: whether it has
+ * synced enough, what suspends the rollout, and when its turn to upgrade comes. A `Run` is its stored state
+ * for the rollout. A staged plan compares two arms, canaries and baseline nodes on the old version, and
+ * observes (bakes) each stage. A small plan is a simple queue.
+ */
 import { equal, toHex } from '../../base/bytes.ts'
 import { PPM, SECOND } from '../../base/units.ts'
 import {
@@ -96,10 +101,7 @@ export function reportDueMs(context: RolloutContext, at: Checkpoint): number {
   return checkpointMs(context, at) + reportMs + migrateMs + startMs + shadowMs
 }
 
-/**
- * Up to this expected size, a stage may well have no node. At this size that happens in one of 150
- * fleets.
- */
+/** A stage with at most this many expected nodes may get none by chance: 1 in 150 times at this size. */
 export const tinyNodes = 5
 
 /** Whether evidence was synced with peers since `sinceMs`. A node on its own has nobody to ask. */

@@ -1,4 +1,7 @@
-/** Finds the members that have started a release and not passed it. The switch rule limits them. */
+/**
+ * Finds the exposed members: invited nodes that have started a release and not passed it. Their number is
+ * limited, so that a bad release reaches few nodes. A node enrols (announces its upgrade) before it starts.
+ */
 import { MINUTE } from '../../base/units.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
@@ -12,7 +15,7 @@ import { reportDueMs, tallyOf, type RolloutContext } from './context.ts'
 /** Members that enrol within this time of each other took their turns together. */
 export const togetherMs = MINUTE
 
-/** Anyone could block an open network by silence, and an intermittent plan has places instead. */
+/** Not in an open network, which anyone could block by silence. An intermittent plan has its own limit. */
 function limitsExposure(context: RolloutContext): boolean {
   const { input, facts } = context
   const { trustsReports, isIntermittent, isImmediate, isHotfix } = rulesOf(context)
@@ -21,7 +24,7 @@ function limitsExposure(context: RolloutContext): boolean {
   return !isImmediate || (isHotfix && !isWidenedToAll(input.trustState, facts.id))
 }
 
-/** No time ends the count. The pool drops the reports of revoked members, and all at a resume. */
+/** A member stays exposed however long it is silent, unless it is revoked or the rollout is resumed. */
 export function exposedMembers(context: RolloutContext, run: Run): readonly Reporter[] {
   if (!limitsExposure(context)) return []
   const { canaries, vouching } = tallyOf(context)

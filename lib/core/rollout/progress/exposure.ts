@@ -1,4 +1,8 @@
-/** Compares the members that an unproven release has reached with the size of their stage. */
+/**
+ * Limits how many members (invited nodes) run a release that has yet to prove itself. A member is exposed
+ * from its enrolment, which announces its upgrade, until it passes. Once the exposed members fill the first
+ * stage that has not passed, no other may start. `vouching` are the passes that count for other nodes.
+ */
 import { equal, toHex } from '../../base/bytes.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
@@ -17,7 +21,10 @@ import {
   type UnpassedStep
 } from '../../grounds/tally.ts'
 
-/** What this member would add to if it started the release in `stage`. Null if no limit applies. */
+/**
+ * How many other members have started the release ahead of this one and not passed it, and the size of
+ * their step, as seen from `stage`. Null if no limit applies.
+ */
 export function exposureOf(context: RolloutContext, run: Run, stage: number): Exposure | null {
   const { input, facts } = context
   const { nodeKey } = input.self

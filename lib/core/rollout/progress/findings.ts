@@ -1,6 +1,7 @@
 /**
- * The findings of upgraded nodes that block a rollout without halting it: a large rise in memory, CPU
- * or error output, or other members of a cluster that have begun to fail. `widen` accepts them.
+ * The findings that block a rollout without halting it, until the signers accept them with `widen`. Upgraded
+ * nodes report a large rise in resource use, or failures in their group (the nodes of one cluster). A shadow
+ * run (a test start) may try an unexpected network destination. And a member's status can take back its pass.
  */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
@@ -15,10 +16,6 @@ import { isUnderWay, type RolloutMemory, type Run } from '../state/memory.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { describeWait, type Wait } from '../state/wait.ts'
 import { isActive, tallyOf, type RolloutContext } from './context.ts'
-
-// Blocks a rollout while upgraded nodes report a gross rise in memory, CPU or error output, or that
-// other members of their group have failed. So does an unexpected destination in a shadow run,
-// and a member on which requests have begun to fail, or a declared reading is worse, once any member has passed.
 
 /**
  * Whether a `widen` has accepted a rise in resource use. If the plan needs a `widen` anyway to open
@@ -52,7 +49,7 @@ export function egressQuestion(context: RolloutContext): CheckOutcome | null {
 /** A status that changes wakes no decision. */
 const statusPollMs = 5 * SECOND
 
-/** The members that see such a symptom. They say so in their status, since a pass is signed only once. */
+/** The members whose status shows failed requests, crashes or a worse metric since they took the release. */
 function suspenders(context: RolloutContext, isForFollower = false): readonly Bytes[] {
   const { input, facts, wakeup } = context
   const keys = input.network.suspendersOf?.(facts.id, isForFollower) ?? []

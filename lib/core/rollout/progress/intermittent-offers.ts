@@ -1,10 +1,8 @@
 /**
- * When an unused offer of a release passes on to another installation.
- *
- * A program starts a release when its user restarts it, and an offer is never taken back without a
- * failure. So every unused offer is one more user who may start a bad release. An installation that
- * stays online gives up its place after a short time, since it will hear of a failure before it starts
- * the release. A silent one may be offline, and each further offer beside it takes much longer.
+ * Decides when another installation of a self-updating program is offered a release, because an earlier one
+ * has not used its offer. Each stage has a limited number of places, which installations claim. An offer
+ * takes effect at the user's next restart, so each unused one may yet start a bad release. An online
+ * installation gives up its place soon, since it would hear of a failure; a silent one keeps it far longer.
  */
 import { equal } from '../../base/bytes.ts'
 import { DAY, HOUR, SECOND } from '../../base/units.ts'

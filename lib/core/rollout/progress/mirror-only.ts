@@ -1,4 +1,8 @@
-/** The rules for a node that has a mirror and no peer. It can neither report nor take a turn. */
+/**
+ * Decides when a node may start a release if it has no peer, but only a mirror (a download server). It cannot
+ * exchange reports, so it waits until the fleet has completed the rollout or, if no other node tries the
+ * release first, for a random delay.
+ */
 import { jitterMs } from '../../evidence/draws.ts'
 import { reportersOf } from '../../records/authority/release-extensions.ts'
 import type { Policy } from '../../records/authority/policy.ts'

@@ -1,4 +1,8 @@
-/** What this node has done in a rollout so far, and how its canary analysis affects its reports and its turn. */
+/**
+ * Tells what this node has done in a rollout, and how its canary analysis (the comparison with the old
+ * version) affects its report and its next attempt to upgrade. An enrolment announces that the node takes its
+ * turn, and a withdrawal gives the turn up. A `Run` is the node's stored state for the rollout.
+ */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { spacingMs } from '../../blame/attempts.ts'
 import { rulesOf } from '../../evidence/modes.ts'
@@ -17,7 +21,7 @@ export function canaryEnrolment(run: Run): OwnEnrolment | undefined {
   return run.enrolments.find(({ arm }) => arm === 'canary')
 }
 
-/** A marked report can have the same number as a withdrawal, and so can a first failure. */
+/** The report's number alone does not tell: a report on the analysis or a first failure can have it too. */
 export function hasWithdrawn(run: Run): boolean {
   const own = canaryEnrolment(run)
   return own?.seq === withdrawal.age && own.mark === undefined && run.failedTries === 0

@@ -1,4 +1,8 @@
-/** Tells when the results of other nodes make further waiting unnecessary. */
+/**
+ * Tells when the results of other nodes make further waiting unnecessary. A paced plan may end a stage's bake
+ * (its observation time) early once enough canaries have a measured pass, which is a pass based on
+ * measurements and not only on staying up. The precedent says whether any node has passed before.
+ */
 import type { Precedent } from '../analysis/analysis.ts'
 import { hasAbstained, hasSucceeded, type Reporter } from '../../evidence/reports/reporter.ts'
 import { wasBroken } from '../state/failures.ts'

@@ -1,4 +1,8 @@
-/** Tells which members of the census are online, and so worth waiting for. */
+/**
+ * Tells which nodes of a stage are online, and so worth waiting for. The census lists the members (invited
+ * nodes), and their presence records are heartbeats. A node enrols to announce its upgrade, and withdraws if
+ * it cannot upgrade. A follower has no invite, and waits for a member to pass first.
+ */
 import { MINUTE } from '../../base/units.ts'
 import type { CensusMember } from '../../evidence/census/census-set.ts'
 import type { StageCount } from '../../evidence/reports/aggregator.ts'

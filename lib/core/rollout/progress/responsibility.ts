@@ -1,4 +1,7 @@
-/** Compares the nodes of a rollout by the `responsibility` that their apps report. */
+/**
+ * Compares the nodes of a rollout by the `responsibility` that their apps report. That is a number by which
+ * more important nodes, such as a cluster's leader, upgrade later.
+ */
 import { toHex } from '../../base/bytes.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
 import { channelMembers } from '../state/members.ts'

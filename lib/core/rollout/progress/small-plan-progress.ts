@@ -1,4 +1,8 @@
-/** Sorts the members of a small plan by what they have reported. */
+/**
+ * Computes the queue of a small plan, in which the members (invited nodes) of a small fleet upgrade in order:
+ * who has passed, failed or gone silent, who is next, and how many may start now. Each success lets more
+ * start at a time. Broken members, which a bad release has left unhealthy, go first.
+ */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { cached } from '../../base/memoize.ts'
 import { MINUTE } from '../../base/units.ts'
@@ -85,7 +89,7 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
   const { ready, waiting } = queue
   const free = ready.length < waiting.length ? Math.min(slots, ready.length) : slots
   const limit = untilHealthyPass(context, { ...lists, waiting }, broken)
-  // Nodes that start together do not see each other, so the queue keeps to the switch rule's limit.
+  // Nodes that start together do not see each other, so also apply the limit on members without a pass.
   const exposed = exposedMembers(context, run).length
   const exempt = waiting.findIndex((member) => !broken.has(member))
   const room =
@@ -217,7 +221,7 @@ function queueOf(
       lesser.some((other) => isBroken(other) || !isBroken(member)))
   const ready = sorted.filter((member) => !isWithdrawnAndWaiting(member) && !staysLast(member))
   const waiting = [...new Set([...ready, ...sorted])]
-  // Members that are held back must not take the release as completed on abstentions alone.
+  // If all successes abstain (prove nothing for others), completion also waits for held-back members.
   const good = reporters.filter(hasSucceeded)
   const needsAll = good.length > 0 && good.every(hasAbstained) && facts.widenTo === 0
   const required = waiting.filter(

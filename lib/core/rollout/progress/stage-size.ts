@@ -1,3 +1,7 @@
+/**
+ * Finds the members (invited nodes) that the random order assigns to a stage as its canaries. It uses the
+ * census, the list of nodes that have recently announced themselves, which is only a sample in a large fleet.
+ */
 import { toHex } from '../../base/bytes.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { armOf, populationOf } from '../../evidence/stage-plan.ts'

@@ -1,6 +1,7 @@
 /**
- * Finds the members whose status speaks against a release that they may have passed. A pass is signed only
- * once, so the status is their only way to take it back.
+ * Finds the suspenders: members whose status speaks against a release that they may have passed. A pass is
+ * signed only once, so the status is their only way to take it back. Its `turn.step` names the symptom, such
+ * as `failing` or `crashed`, or how far the member's test of the old version has come.
  */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { HOUR, MINUTE } from '../../base/units.ts'
@@ -24,7 +25,7 @@ const stepLifetimeMs = { failing: 2 * MINUTE, other: 15 * MINUTE }
 export const crashLifetimeMs = HOUR
 /** Crashes within this time of each other may have one cause outside the app. */
 const togetherMs = 3 * MINUTE
-/** The old version does not work either if it crashes on this part of the release's share of members. */
+/** Crashes are not blamed on the release if the old version has at least this fraction of its crash rate. */
 const sharedPart = 1 / 4
 
 /**

@@ -1,4 +1,8 @@
-/** Tracks how long a node was offline, and the quiet period it observes after returning. */
+/**
+ * Tracks how long a node was offline, by the census, an hourly count in which nodes announce themselves.
+ * After a long absence the node keeps a quiet period of up to two hours, in which it stays out of a sampled
+ * census or, after more than a week, also sends no reports.
+ */
 import { DAY, HOUR } from '../../base/units.ts'
 import { censusInterval } from '../../evidence/census/census-set.ts'
 import { isClockOff } from '../approval/authority-checks.ts'

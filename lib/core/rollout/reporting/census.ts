@@ -1,4 +1,9 @@
-/** Decides when this node publishes a census entry, and builds it. */
+/**
+ * Decides when this node publishes its census entry, and builds it. The census is an hourly count in which
+ * members announce themselves and their running release. A large fleet is sampled by ticket, a pseudo-random
+ * number for each node. A second census counts the nodes that support an upcoming era, a change that they
+ * activate together.
+ */
 import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { censusCutoff, censusSalt, censusTicket } from '../../evidence/draws.ts'
@@ -198,7 +203,9 @@ function isSampled(
 interface CensusEntry {
   readonly interval: number
   readonly seq: 0 | 1
-  /** The node waits for `policy.minAge`, or for this release's approval or attestations. Others treat it like one that waits for its operator. */
+  /**
+   * The node waits for `policy.minAge`, an approval or attestations. Others treat it as held by its operator.
+   */
   readonly isWaiting: boolean
 }
 

@@ -1,4 +1,8 @@
-/** Decides which local failures say nothing, or nothing yet, about a release. */
+/**
+ * Tells whether this node may report a success or a failure of a release yet. A fault of the host says
+ * nothing about the release, and an unexplained failure may be an outage, so the node first tests the old
+ * version. Meanwhile it defers its report, or blocks the rollout.
+ */
 import { equal } from '../../base/bytes.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'

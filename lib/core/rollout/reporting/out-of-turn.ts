@@ -1,4 +1,8 @@
-/** The reports of a member that has started a release outside the order, as after `apply --now`. */
+/**
+ * The reports of a member that has started a release before its turn, as after `apply --now`. It enrols
+ * (announces itself as a canary) only if the rollout has no other node left to try the release. If its
+ * attempt fails and does not count, it withdraws, so that nobody waits for it.
+ */
 import { equal, toHex } from '../../base/bytes.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
 import { runningNode } from '../progress/broken-members.ts'

@@ -1,4 +1,9 @@
-/** Builds the evidence this node publishes about a rollout: enrolments and outcomes. */
+/**
+ * Builds the reports that this node publishes about a rollout. An enrolment says that it joins an arm of a
+ * stage: the canaries, which upgrade, or the baseline nodes, which do not. Outcomes follow at checkpoints
+ * (fixed ages), each with a higher number `seq`. Only the k best-ranked nodes of an arm, its reporters,
+ * publish. A `mark` says that an outcome is a measured pass, blocks the rollout (`held`) or is delayed.
+ */
 import { toHex } from '../../base/bytes.ts'
 import { armOf, populationOf, type Arm } from '../../evidence/stage-plan.ts'
 import { reporterRank } from '../../evidence/draws.ts'
@@ -445,10 +450,10 @@ interface SuccessReport {
   readonly mark?: AnalysisMark
 }
 
-/** A block needs a later number to be lifted. */
+/** The last report number that can block, since only a report with a higher number lifts a block. */
 const lastBlockSeq = reportSeq.watch
 
-/** The report that is due for a version started at `sinceMs`, `passed` passed ago. */
+/** The report that is due for a version that started at `sinceMs` and has reached `passed` checkpoints. */
 function dueSuccessReport(
   context: RolloutContext,
   enrolled: OwnEnrolment,
@@ -514,7 +519,7 @@ function wasObservedLongEnough(context: RolloutContext, sinceMs: number): boolea
   return context.wakeup.reached(sinceMs + idleObservationMs(context))
 }
 
-/** The number that the node has earned, or 0. */
+/** The highest report number that the node may use so far, or 0. */
 function reachedSeq(context: RolloutContext, passed: number, hasResult: boolean): number {
   const { isImmediate, isPacedQueue, isPaced, isIntermittent } = context.facts.rollout.rules
   if (hasResult && (isImmediate || isPacedQueue)) return Math.max(passed, reportSeq.closing)

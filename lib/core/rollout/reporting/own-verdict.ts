@@ -1,4 +1,7 @@
-/** Builds the verdicts this node publishes about a rollout. */
+/**
+ * Builds this node's verdict: a signed statement that a rollout has widened, halted or completed. Nodes that
+ * missed the reports follow these verdicts. In a large fleet, only a random sample of members signs one.
+ */
 import { toHex, equal } from '../../base/bytes.ts'
 import { verdictCutoff, verdictRank } from '../../evidence/draws.ts'
 import type { EvidenceBody } from '../../records/evidence/types.ts'

@@ -1,4 +1,7 @@
-/** Decides when a node tells the fleet that it will not run a release, so that nobody waits for it. */
+/**
+ * Decides when a node tells the fleet that it will not run a release, so that nobody waits for it. That
+ * report is a withdrawal. It gives up the node's turn to upgrade, and is no failure of the release.
+ */
 import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import { hasPassed, type Reporter } from '../../evidence/reports/reporter.ts'

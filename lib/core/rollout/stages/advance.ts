@@ -1,4 +1,7 @@
-/** The state machine of a rollout. Plans differ in their steps, and all begin, pause and halt alike. */
+/**
+ * The state machine of a `Run`, one node's state for a rollout. All plans begin, pause and halt alike. The
+ * other transitions come from the plan: stages for a large fleet, or a queue for a small one.
+ */
 import {
   isActive,
   isSuspended,

@@ -1,6 +1,7 @@
 /**
- * Blocked stages: what keeps a staged rollout from advancing, and which nodes upgrade meanwhile to
- * provide the evidence that decides it.
+ * Tells what keeps a staged rollout from its next stage: missing reports, or evidence against the release.
+ * Canaries are compared with baseline nodes, which stay on the old version, during the stage's bake (its
+ * observation time). While a stage is blocked, a few more nodes may upgrade to provide the deciding evidence.
  */
 import type { Bytes } from '../../base/bytes.ts'
 import { cached } from '../../base/memoize.ts'

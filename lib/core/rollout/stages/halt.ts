@@ -1,7 +1,8 @@
 /**
- * When the results halt a rollout, before or after its completion. A queue counts failed attempts.
- * Stages ask the statistical gate, and count only where they have too few nodes for it. A subset of
- * the reports can mislead, so a halt is pending until the node has synced with its peers.
+ * Decides when reports halt a rollout, before or after its completion. A small fleet's queue counts failed
+ * attempts to upgrade. A staged plan asks the gate, a statistical comparison of the canaries with baseline
+ * nodes on the old version, and counts failures where a stage is too small for that. A subset of the reports
+ * can mislead, so a halt is pending until the node has synced with its peers.
  */
 import { rulesOf } from '../../evidence/modes.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'

@@ -1,4 +1,8 @@
-/** The state and the turns of a rollout among programs that are rarely online. */
+/**
+ * Runs a rollout among programs that are rarely online, and decides when this one may install. Each stage has
+ * a limited number of places. An installation claims one by publishing an enrolment, and the earliest claims
+ * win. A place becomes free if it is given up, or has no result for two days.
+ */
 import { toHex } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import { byRank } from '../../evidence/draws.ts'
@@ -34,7 +38,7 @@ import {
   nextOfferMs
 } from '../progress/intermittent-offers.ts'
 
-/** As many places as a stage has may be given up, and at least this many. */
+/** The least number of given-up places that a stage hands out again. Larger stages allow their own size. */
 const idlePlacesMin = 2
 
 /**

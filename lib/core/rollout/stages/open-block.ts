@@ -1,4 +1,7 @@
-/** How long reports may block a rollout in an open network, where anyone can forge them. */
+/**
+ * How long reports may block a rollout in an open network, where anyone can forge them. Failures block it
+ * until the signers accept them with `widen`, or under older plans for a fixed time.
+ */
 import { fromHex } from '../../base/bytes.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'

@@ -1,4 +1,8 @@
-/** The shadow phase: a few nodes of stage 1 test the release before any node cuts over. */
+/**
+ * The shadow phase: before any node upgrades, a few nodes of stage 1 run a shadow, which is a test start of
+ * the release without traffic. Failures halt the rollout. If no shadow passes, one node (the solo canary)
+ * upgrades alone first.
+ */
 import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import type { ShadowSummary } from '../../evidence/preflight/shadow-results.ts'

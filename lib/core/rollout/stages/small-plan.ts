@@ -1,8 +1,8 @@
 /**
- * The steps of a small plan, for fleets that are too small for a statistical comparison
- * with baseline nodes. The nodes form a queue in the rollout order, and each success lets more
- * nodes start. A node that fails tries once more, and a second failure halts the rollout.
- * `../progress/small-plan-progress.ts` sorts the nodes by what they have reported.
+ * The transitions of a small plan, for fleets too small for a statistical comparison. The nodes queue in the
+ * rollout order, and each success lets more of them start. A node that lets its turn time out moves to the
+ * back. A node that fails tries once more, and a second failure halts the rollout. A settle period is the
+ * time that the plan allows for news to reach all nodes.
  */
 import { toHex } from '../../base/bytes.ts'
 import { censusInterval, type CensusMember } from '../../evidence/census/census-set.ts'
@@ -221,7 +221,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
         : withSmall({ ...run, phase: 'hold', heldSinceMs: since }, { nextMs: null })
     if (since === null || isHeld || silent < 2) return blocked
     if (!wakeup.reached(since + 4 * checkpointMs(context, checkpoint.success))) return blocked
-    // Without failures, go on one node at a time, as far as the switch rule allows. Otherwise stall.
+    // Without failures, go on one node at a time, within the limit on unpassed members. Otherwise stall.
     if (unacceptedAttempts(input, context.facts) > 0)
       return trustsReports ? { ...blocked, phase: 'stalled' } : blocked
     return withSmall(

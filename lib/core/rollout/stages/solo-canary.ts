@@ -1,7 +1,8 @@
 /**
- * If no shadow passed, or the release has a release command, a single node upgrades before
- * the first stage opens. A fix has one such solo canary among the broken nodes, and another among the
- * healthy ones.
+ * Chooses the solo canary, a single node that upgrades before its stage opens, and opens the stage once it
+ * has passed. One is needed if no shadow run (a test start) passed, or the release has a release command. A
+ * fix has one among the nodes that a bad release has broken, and another among the healthy ones. A canary
+ * abstains if its success proves nothing for other nodes.
  */
 import { channelMembers, isGone, livenessOf } from '../state/members.ts'
 import { mayHaveMembers } from '../progress/presence.ts'
@@ -33,7 +34,7 @@ import type { Wait } from '../state/wait.ts'
 export const canariesMax = 2
 /** How long the first nodes may take to download a release, however short the bake. */
 export const downloadWaitMs = 15 * MINUTE
-/** Leaves room for clock differences under plans that settle in a second. */
+/** The shortest time slot of `isOwnTimeSlot`. It leaves room for clock differences. */
 const leastSlotMs = 4 * SECOND
 
 interface SoloProgress {
@@ -168,7 +169,7 @@ export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutP
   const isUnseen = hasWithdrawn(run) || (position.stage ?? run.stage) < run.stage
   if (isUnseen && hasCandidate(context, run) && !isTurnOverdue(context, nextMs)) return false
 
-  // The switch rule admits one replacement, and two that begin together would not see each other.
+  // Only one node may replace a lost canary, and two that begin together would not see each other.
   const isReplacement =
     facts.rollout.rules.turnBy === 'stage' &&
     position.stage === run.stage &&

@@ -1,6 +1,7 @@
 /**
- * The two cases in which members of a staged plan do not upgrade in the order of the draw: broken
- * members go first, and an immediate rollout has no stages to wait for.
+ * The two cases in which a staged plan departs from its random order (the draw). Members that a bad release
+ * has left broken go first: one of them alone (a solo canary), then one healthy node, then the other broken
+ * ones. Each still reports in its own stage. The second case, an immediate rollout, is further below.
  */
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { drawPosition, rankSpace, type U64 } from '../../evidence/draws.ts'
@@ -24,10 +25,6 @@ import { hasBrokenCanaries, wasBroken } from '../state/failures.ts'
 import { channelMembers, isGone, livenessOf } from '../state/members.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { brokenShare, canariesMax, isTurnOverdue, soloProgress } from './solo-canary.ts'
-
-// Lets a staged plan start on the members that a bad release has left broken, without changing its
-// stages. One broken member upgrades before the first stage, and then one healthy node. The other
-// broken members follow ahead of their own stages. Each still reports in its own stage.
 
 /** A release that `fixes` another has signed stages for the broken nodes. */
 function appliesTo({ facts }: RolloutContext): boolean {
@@ -118,9 +115,8 @@ export function earlyStageOf(
   return stageOf(rollout.stagePlan, { u, population: 0, lag: position.lag })
 }
 
-// The rules of an immediate rollout: a return to files that were recently in service, or one that
-// the signers have told to finish. Half of the nodes upgrade at once and then the rest, and a node
-// succeeds when its app is healthy. Failures block and halt it as they do any other.
+// An immediate rollout returns to files that were recently in service, or the signers have told it to finish.
+// Half of the nodes upgrade at once and then the rest, and a node succeeds when its app is healthy.
 
 /** The second half waits no longer than this for a first half that neither succeeds nor fails. */
 const firstHalfMaxMs = 5 * MINUTE

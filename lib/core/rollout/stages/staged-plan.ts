@@ -1,7 +1,8 @@
 /**
- * The steps of staged plans. Each stage goes through two phases. It fills until enough of
- * its nodes have upgraded, and then bakes for a set time while their reports arrive. After the
- * bake, the rollout widens to the next stage if the gate finds that safe, and is blocked otherwise.
+ * The transitions of a staged plan. A stage fills until its quota of canaries has upgraded, and then bakes
+ * for a set time while their reports arrive. The rollout then widens to the next stage if the gate finds that
+ * safe, and is blocked (phase `hold`) otherwise. The gate is a statistical comparison of the canaries with
+ * baseline nodes, which stay on the old version.
  */
 import { PPM } from '../../base/units.ts'
 import type { PlannedStage } from '../../evidence/stage-plan.ts'
@@ -136,7 +137,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const planned = stageAt(context, run.stage)
   if (planned === undefined || run.staged.awaitsBroken === true) return followMajority(context, run)
-  // A stage that the switch rule keeps from filling must neither bake nor be skipped.
+  // A stage that cannot fill because too many members have yet to pass must neither bake nor be skipped.
   if (membersAtLimit(context, run).length > 0) return followMajority(context, run)
   const aggregate = input.pool.aggregate(facts.hex)
   const counts = stageCounts(context, run)

@@ -1,6 +1,8 @@
 /**
- * Finds out which nodes an open rollout waits for, whether a newer release should wait with it, and
- * whether it cannot go on until a person acts.
+ * Finds out whether an open rollout has stalled, so that it needs a person (`findStall`), whether it gives
+ * way to a newer release (`yieldsTo`), and which nodes it waits for (`findAwaited`). These stalls are never
+ * stored, so they end with their cause. A small plan is a queue; a staged plan fills and then bakes
+ * (observes) each stage.
  */
 import { equal } from '../../base/bytes.ts'
 import { DAY, HOUR } from '../../base/units.ts'
@@ -61,9 +63,6 @@ import type { AwaitedNodes, Wait } from '../state/wait.ts'
 import { intermittentStall, intermittentWait } from './intermittent-plan.ts'
 import { lacksRequiredShadow } from './shadow-phase.ts'
 import { hasMissedTurn } from './small-plan.ts'
-
-// Finds out whether an open rollout cannot go on unless someone acts. Such a stall is computed each
-// time and never stored, so it ends as soon as its cause does, for example when a host is repaired.
 
 /** How long a rollout waits for an approval that has no deadline of its own. */
 const approvalWaitMs = DAY

@@ -1,3 +1,7 @@
+/**
+ * Stops and restarts a stage's timers when a rollout is suspended: by a pause, by a brake (one signer's
+ * temporary block) or by an unmet condition. The bake is the time for which a filled stage is observed.
+ */
 import { withSmall, withStaged, type Run } from '../state/memory.ts'
 import { longAbsenceMs } from '../reporting/absence.ts'
 import { findSuspension, isManual, type RolloutContext } from '../progress/context.ts'

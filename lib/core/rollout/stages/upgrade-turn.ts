@@ -1,4 +1,9 @@
-/** Determines when the plan's order reaches this node. The switch rule decides what follows. */
+/**
+ * Determines whether it is this node's turn to upgrade, or what it waits for, under each kind of plan:
+ * stages, a small plan's queue, the limited places of rarely online programs, or an immediate rollout.
+ * Members (invited nodes) go before followers, and jitter is a node's random delay within its stage.
+ * `../decide/turn.ts` then checks whether the node may switch versions.
+ */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { formatTimeSpan } from '../../base/quantities.ts'
 import { MINUTE, PPM } from '../../base/units.ts'

@@ -1,4 +1,8 @@
-/** The results of `decide`, and of each condition that it checks. */
+/**
+ * The result of `decide`: the node's next action, the conditions behind it, and a view of the rollout. A
+ * shadow is a test start without traffic. Baseline nodes stay on the old version for comparison with the
+ * canaries. A ground names the rule that permits a switch of versions.
+ */
 import type { Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import type { MajorityVerdict } from '../../evidence/reports/verdict-set.ts'

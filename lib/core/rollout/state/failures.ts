@@ -1,6 +1,7 @@
 /**
  * Sorts the failures that nodes report: those that count against a release, those that the signers have
- * accepted with `widen`, an operator's rejection, and those of nodes that were broken before.
+ * accepted with `widen`, an operator's rejection, and those of nodes that were broken before. In an open
+ * network nobody can tell a false report from a true one, so a `widen` accepts all that are dated before it.
  */
 import { fromChars, type Bytes } from '../../base/bytes.ts'
 import { cached } from '../../base/memoize.ts'
@@ -19,9 +20,6 @@ import type { DecideInput } from './input.ts'
 import { namedNodes, type MembersInput } from './members.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 import type { Wait } from './wait.ts'
-
-// Tells which failures the signers of an open network have accepted. Nobody can tell a false report
-// from a true one there, so a `widen` accepts the reports that are dated before it.
 
 const dates = new WeakMap<StageReport, number>()
 

@@ -1,11 +1,11 @@
-/** The least time for which a plan observes its first stage. */
+/** The plan's minimum time between the first canary's pass and the start of further nodes. */
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { firstStageOf } from '../../records/authority/pace-extension.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { dateOf } from './failures.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 
-/** Any `widen` ends it. */
+/** Zero once the signers have widened the rollout. */
 export function firstStageMs({ rollout, widenTo }: ReleaseFacts): number {
   return widenTo > 0 ? 0 : firstStageOf(rollout.policy)
 }

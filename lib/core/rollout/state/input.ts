@@ -1,4 +1,8 @@
-/** The input of `decide`, and the timer that tells when a decision must be made again. */
+/**
+ * The input of `decide`, which chooses a node's next action in a rollout, and the timer for its next call. A
+ * group is a cluster of nodes (members) that limits how many may be down. A shadow is a test start without
+ * traffic. The two arms are the canaries, and the baseline nodes that stay on the old version.
+ */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import type { CanaryVerdict } from '../../cutover/guard/group-harm.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
@@ -49,7 +53,7 @@ export interface DecideInput {
 export interface SelfFacts {
   /** The reporting key. */
   readonly nodeKey: Bytes
-  /** Whether the node may report: it runs an app and has a slot (or, if open, a key). */
+  /** Whether the node may report: it runs an app, and has joined with an invite or is in an open network. */
   readonly member: boolean
   readonly platform: string
   readonly channel: string
@@ -186,7 +190,7 @@ export interface NodeFacts {
     readonly hold?: string | null
     /** A reading that rises on other members can show nothing here, so a success vouches for no other. */
     readonly abstains?: boolean
-    /** The `hold` is a standstill of all nodes, an overdue rise or a loss of all peers, which blocks the rollout before the analysis has a result. */
+    /** The `hold` blocks even without a result: progress has stopped or is overdue, or all peers are lost. */
     readonly blocksAtOnce?: boolean
     /** Resource use or error output is high, but not yet for long enough to count. */
     readonly isRising?: boolean
@@ -279,7 +283,7 @@ export interface Quarantined {
   readonly tries?: number
   /** This machine cannot build the release from its source. */
   readonly cannotBuild?: boolean
-  /** The release has failed here, and the node cannot tell why: both versions measure worse, or it is too busy. */
+  /** The release failed here for an unknown reason: both versions measure worse, or the node is too busy. */
   readonly isInconclusive?: boolean
   /** The node is still checking whether its machine explains the release's first failure. */
   readonly isDiagnosing?: boolean

@@ -1,6 +1,7 @@
 /**
- * The members of a rollout's channel: who they are, what people call them, and whether their presence
- * records show that they still take part.
+ * The members (invited nodes) of a rollout's channel: who they are, their names, and whether they are online.
+ * The census is the hourly list in which they announce themselves, and presence records are heartbeats during
+ * a rollout. A node follows a rollout while its latest record says that the rollout is open.
  */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { HOUR, SECOND } from '../../base/units.ts'

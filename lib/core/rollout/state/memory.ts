@@ -1,4 +1,8 @@
-/** The rollout state that a node persists between decisions. */
+/**
+ * The rollout state that a node persists between decisions, mainly one `Run` for each rollout. A stage fills
+ * with canaries and then bakes (is observed); `hold` means blocked. A small plan is a queue without stages.
+ * An enrolment is the node's role in a stage (its arm): canary, or baseline node on the old version.
+ */
 import { mapTimes, type TimeMap } from '../../base/map-times.ts'
 import type { Result } from '../../evidence/reports/result.ts'
 import type { Arm } from '../../evidence/stage-plan.ts'

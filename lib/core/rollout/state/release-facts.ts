@@ -1,4 +1,8 @@
-/** Derives the facts about each release that follow from the trust state alone. */
+/**
+ * Derives the facts about each release that follow from the trust state alone, which is the set of verified
+ * signed statements. A release is admitted if it has enough valid signatures. Controls are the signers'
+ * orders about it, such as pause, abort and widen.
+ */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError, attempt } from '../../base/errors.ts'
 import { PPM } from '../../base/units.ts'
@@ -32,7 +36,7 @@ export interface ReleaseAuthorization {
   readonly admitted: boolean
   readonly aborted: boolean
   readonly paused: boolean
-  /** The release that sets a floor above this one, or null. */
+  /** The release whose floor (the oldest release that may still be installed) bars this one, or null. */
   readonly floor: Bytes | null
   readonly equals: number
 }

@@ -1,4 +1,8 @@
-/** Collects what the signers and other nodes have said about a release that is being analysed. */
+/**
+ * Collects what the canary analysis needs besides its measurements: whether the node can roll back, how other
+ * nodes fare, and which findings (regressions) the signers have accepted. A `widen` opens the next stage of a
+ * rollout, and also answers a node's question about a finding.
+ */
 import { equal } from '../../../core/base/bytes.ts'
 import { HOUR, SECOND } from '../../../core/base/units.ts'
 import type { BlameSignal } from '../../../core/blame/analysis-rows.ts'

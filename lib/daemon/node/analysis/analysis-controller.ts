@@ -117,7 +117,7 @@ interface AnalysisControllerDeps {
   readonly onChange: () => void
 }
 
-/** Feeds measurements to the canary analysis and carries out its results. */
+/** Runs and stores the canary analysis (new version against old), and rolls back on a regression. */
 export class AnalysisController {
   readonly impact: ImpactCounter
   readonly #deps: AnalysisControllerDeps
@@ -186,7 +186,7 @@ export class AnalysisController {
     return { ...this.#findingFault(), ...this.#turns.fault }
   }
 
-  /** Set while the node asks the signers about its release, or about variables on trial, or keeps a release despite a reading. */
+  /** The finding for the status: a question to the signers (release or variables), or else a worse metric. */
   #findingFault(): Pick<NodeFaults, 'finding'> {
     const ofVariables = this.#trials.question
     const { attempt } = this.#store.canary
@@ -278,7 +278,7 @@ export class AnalysisController {
       await executor.step({ tag: 'analysis', release, action: 'roll-back', isCutOff })
   }
 
-  /** A command ends the wait for the old version, and a resume also a verdict. Must run on the queue. */
+  /** A command ends the wait for the old version; a resume also clears a failure. Must run on the queue. */
   async overrule(release: string, { isResume = false } = {}): Promise<void> {
     await this.reconcile()
     const { attempt } = this.#store.canary

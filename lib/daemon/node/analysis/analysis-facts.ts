@@ -1,4 +1,8 @@
-/** What an analysis means for the node's reports and for its status. */
+/**
+ * Translates the canary analysis into the facts behind the node's reports and status. A finding is a
+ * regression that a check has found. A question is a finding that waits for the signers, and a hold is a
+ * reported reason to block the rollout. A rollback here is a release that returns to earlier files.
+ */
 import { planRules } from '../../../core/evidence/modes.ts'
 import type { RiseView } from '../../../core/problems/observation.ts'
 import type { Diagnosis } from '../../../core/records/diagnosis.ts'
@@ -63,7 +67,9 @@ function isSuspect({ state, gross, confirmations }: Analysis): boolean {
   return state === 'verifying' ? Boolean(gross?.found) : state === 'retrying' && confirmations > 0
 }
 
-/** A finding against a rollback is no failure. It blocks one in stages, and `check` blocks any. */
+/**
+ * A finding against a rollback never fails it, but blocks a staged one. A failed `check` blocks any rollback.
+ */
 export function analysisFacts(
   attempt: Attempt,
   trustState: TrustState,

@@ -1,4 +1,7 @@
-/** Tells the analysis whether the node still reaches anybody. */
+/**
+ * Feeds the check for a release that cuts its node off from all peers: collects the state of the links for
+ * each window of the analysis, and redials at once while a decision depends on them.
+ */
 import { SECOND } from '../../../core/base/units.ts'
 import { followCutOff, needsContact } from '../../../core/rollout/analysis/checks/cut-off.ts'
 import type { Attempt, TrafficWindow } from '../../../core/rollout/analysis/driver.ts'

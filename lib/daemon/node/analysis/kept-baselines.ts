@@ -1,4 +1,8 @@
-/** Keeps the copies of the old version's measurements, and of the last proven version's. */
+/**
+ * Copies the running version's measurements as soon as a later release begins on any node, since that release
+ * may break it, as by a migration. The copy is the baseline of the canary analysis. That of the last proven
+ * version (one that passed here or completed its rollout) is kept until a later one is proven.
+ */
 import {
   hasKeptBaseline,
   keepBaseline,

@@ -1,3 +1,8 @@
+/**
+ * Reads the launcher's counters of requests and resources. The difference between two readings is a window,
+ * which goes to the canary analysis and into each version's history. The sampler also follows a rise in
+ * errors and its end, for `status`.
+ */
 import type { Clock } from '../../../core/base/ports.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { SECOND } from '../../../core/base/units.ts'
@@ -35,7 +40,6 @@ import { usageBetween, type Usage } from '../../../core/rollout/analysis/usage.t
 /** How often the counters are read while requests fail, so that the end of that shows early. */
 const recoveryCheckMs = 5 * SECOND
 
-/** Turns cumulative counters into windows and adds them to the history. */
 export class TrafficSampler {
   errors = emptyErrorWatch
   riseDetails = noRiseDetails

@@ -1,3 +1,8 @@
+/**
+ * Runs the canary analysis for a change of the app's variables. During their trial, the app with the new
+ * values is compared with its earlier measurements. After a failure, the app is observed with the previous
+ * values, to tell bad values from an outage.
+ */
 import type { ReportedFailure } from '../../../core/records/failure-report.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
 import type { Analysis, BlockingFinding } from '../../../core/rollout/analysis/analysis.ts'
@@ -53,7 +58,7 @@ interface Running {
   readonly sampler: TrafficSampler
 }
 
-/** Feeds measurements to the analysis of variables on trial. A restart of the daemon ends it. */
+/** Keeps its state in memory, so a restart of the daemon ends the analysis. */
 export class TrialAnalyser {
   /** The regression of the current trial, with the app's last lines at that moment. */
   finding: Pick<ReportedFailure, 'message' | 'routes' | 'output'> | null = null

@@ -1,4 +1,11 @@
-/** States this node's step in a test of the old version or its last crash, and finds out when the second attempt is its turn. */
+/**
+ * When a release fails on several nodes, they take turns: one rolls back to test the old version, and if
+ * that works, one tries the release again (the second attempt). This file puts this node's step in that
+ * procedure into its status, and reads the other members' steps to decide when it may try again.
+ *
+ * While the node has no step, the same status field (`turn`) reports the app's last crash. Crashes of a
+ * release on enough members suspend their passes, unless the old version crashes too.
+ */
 import { compare } from '../../../core/base/bytes.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { DAY } from '../../../core/base/units.ts'
@@ -32,6 +39,7 @@ interface TurnKeeperDeps {
 
 interface Crash {
   readonly release: string
+  /** `crashed` counts against the release. `old-crashed` does not: its watch is over, or it is a habit. */
   readonly step: 'crashed' | 'old-crashed'
   readonly atMs: number
 }
@@ -62,7 +70,7 @@ export class TurnKeeper {
     return { turn: { release, step, forMs } }
   }
 
-  /** Whether the node stays on the old version, because another member makes the second attempt. */
+  /** Whether the old version has passed its test here (`works`), and the node awaits its turn to retry. */
   get awaitsOtherAttempt(): boolean {
     return this.#current?.step === 'works' && this.#current.state === 'retrying'
   }
@@ -95,7 +103,10 @@ export class TurnKeeper {
     this.#dueAfter = nameOf(attempt)
   }
 
-  /** Call it whenever the attempt may have changed. Returns the row that decides about a second attempt. */
+  /**
+   * Call it whenever the attempt may have changed. While the node awaits its turn for the second attempt, it
+   * returns the matching row of the decision table `turnRows`; otherwise null.
+   */
   follow(attempt: Attempt | null, settings: AnalysisSettings | null): TurnRow | null {
     const { ports, services, onChange } = this.#deps
     this.#cancelTimer()
@@ -124,7 +135,7 @@ export class TurnKeeper {
     return nowMs - (this.#current?.sinceMs ?? nowMs)
   }
 
-  /** A `widen` accepts the crashes before it. */
+  /** Reports the last crash until it expires, or the signers accept it by widening the rollout after it. */
   #crashFault(): Pick<NodeFaults, 'turn'> {
     if (this.#crash === null) return {}
     const { ports, services } = this.#deps

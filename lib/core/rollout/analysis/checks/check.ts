@@ -1,4 +1,8 @@
-/** The interface between the analysis and its checks. `list.ts` lists them. */
+/**
+ * The interface of a check, which compares one aspect of a release with the old version; `list.ts` lists
+ * them. A check gets the measurements in windows (time slices) during each attempt (one installation of the
+ * release). It can block the rollout, or make a finding: a regression, for which the node may roll back.
+ */
 import type * as json from '../../../records/json-format.ts'
 import type { FindingKind } from '../../../records/status-reason.ts'
 import type { Analysis, AnalysisWindow } from '../analysis.ts'

@@ -1,4 +1,8 @@
-/** The check for a release that cuts its node off. The table of blame and `judge` decide what follows. */
+/**
+ * Detects a release that cuts its node off from all peers, so that no abort could reach it. After three
+ * minutes without contact the node rolls back, unless an earlier rule of `cutOffRows` applies. If the old
+ * version reconnects, the node tries the release again, and a second loss blocks the rollout.
+ */
 import { MINUTE, SECOND } from '../../../base/units.ts'
 import { findRow, type FaultRow } from '../../../blame/blame.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
@@ -73,7 +77,7 @@ export interface ContactWindow
 const lastingMs = 3 * MINUTE
 /** Enough for the longest pause between two dials, and for hole punching. */
 const reconnectMs = 90 * SECOND
-/** Before it risks its link again, the node must report, and must hear of an abort. */
+/** Time on the old version to send a report and to hear of an abort, before the release is tried again. */
 const exchangeMs = 30 * SECOND
 /** A dead connection is noticed within this time. */
 const noticeMs = MINUTE

@@ -1,4 +1,7 @@
-/** All checks, and the questions that the analysis puts to each of them in turn. */
+/**
+ * Lists the checks of the canary analysis, and calls each of their hooks in order. A finding is a regression
+ * that a check has found. The first one stops the later checks.
+ */
 import { cutOffCheck } from './cut-off.ts'
 import { declaredCheck } from './declared/observe.ts'
 import { processCheck } from './processes/check.ts'
@@ -48,7 +51,7 @@ export function endChecks(analysis: Analysis): Analysis {
   return Object.assign({}, analysis, ...states, { question: null }) as Analysis
 }
 
-/** Those of the check that has made the finding, which by default is that of requests. */
+/** The handlers of the check that has made the finding; by default, those of the check of requests. */
 export function regressionsOf(analysis: Analysis): Omit<Regressions, 'isOwn'> {
   const owner = checks.find(({ regressions }) => regressions?.isOwn(analysis))
   return owner?.regressions ?? requestRegressions

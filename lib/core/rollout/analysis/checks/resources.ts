@@ -88,8 +88,8 @@ function beginResourceCheck(
 }
 
 /**
- * Memory holds at once. CPU time and error output must be high in two comparisons in a row, and one
- * comparison without a rise ends the hold.
+ * A rise in memory blocks the rollout at once. CPU time and error output must be high in two comparisons in a
+ * row, and one comparison without a rise ends the block.
  */
 function observeUsage(
   before: ResourceCheck,
@@ -111,7 +111,7 @@ function observeUsage(
   return { ...check, recent: noUsage, isRising: rise !== null, hold, isAboutOutput }
 }
 
-/** Whether CPU time or error output is high without holding yet, even in an unfinished comparison. */
+/** Whether CPU time or error output is high but does not block yet, even in an unfinished comparison. */
 export function isRiseUndecided(check: ResourceCheck): boolean {
   if (check.hold !== null) return false
   if (check.isRising) return true

@@ -1,4 +1,8 @@
-/** The check by a release's `verify` command. The caller runs that whenever it is due. */
+/**
+ * The canary check by a release's `verify` command. The caller runs the command when `isVerificationDue`, and
+ * hands in the result. If the new version fails, the node rolls back and runs the command against the old
+ * version, to tell a bad release from an outage.
+ */
 import { MINUTE, SECOND } from '../../../base/units.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { awaitsVerification, enter, regress, type Analysis } from '../analysis.ts'

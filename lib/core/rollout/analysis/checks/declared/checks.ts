@@ -1,4 +1,9 @@
-/** The checks that a release declares in `ota.json`: readings with `bad`, and `verify.peer`. */
+/**
+ * Sets up the checks that a release declares in `ota.json`, and tells whether the analysis must wait for
+ * them. A reading is a metric with a `bad` direction. Its level is compared with the old version's, and if it
+ * only rises, as a block height does, its progress is checked too. `verify.peer` is a test that other nodes
+ * (the testers) run against this one. The grace time is how long a version gets to pass.
+ */
 import { DAY, MINUTE } from '../../../../base/units.ts'
 import * as json from '../../../../records/json-format.ts'
 import type { OtaJson } from '../../../../records/ota-json/types.ts'
@@ -209,7 +214,9 @@ function hasNoLevel(check: ProgressCheck): boolean {
     : usual.gapMs > Math.max(steadyGapMs, spanMs / 2)
 }
 
-/** A total since the app's start, a node's own duty and a counter that rises seldom are judged by their progress alone. */
+/**
+ * Drops the level checks of running totals, of a node's own duties (such as signing) and of rare counters.
+ */
 export function withoutMeaninglessLevels(
   readings: readonly ReadingCheck[],
   progress: readonly ProgressCheck[]
@@ -308,7 +315,7 @@ export function delaysHotfix(
   )
 }
 
-/** A rare counter or an unused gauge does not keep the others from giving a pass. */
+/** A rare counter or an unused gauge is ignored, so that the other readings can still give a pass. */
 function isLeftOut(check: ProgressCheck): boolean {
   const { isGauge, usual, state, oldValue } = check
   const isUnused = !isGauge || (hasNeverRisen(check) && oldValue === 0)

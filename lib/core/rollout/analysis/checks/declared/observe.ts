@@ -1,4 +1,9 @@
-/** Gives each window to the declared checks, and their facts to the table of blame. */
+/**
+ * Runs the checks that `ota.json` declares on each window of measurements: the level and the progress of
+ * readings (app metrics), and the test by peers. On a regression the node rolls back, and the same checks
+ * test the old version. A trend is another node's reading as a multiple of its usual value, and reveals
+ * fleet-wide changes. Rules (rows of the table of blame, first match wins) decide what follows.
+ */
 import { assert } from '../../../../base/assert.ts'
 import { findRow, type FaultRow } from '../../../../blame/blame.ts'
 import * as json from '../../../../records/json-format.ts'
@@ -88,12 +93,12 @@ function allTrends({ trends, upgradedTrends = [] }: Seen): readonly Trends[] | n
   return trends && [...trends, ...upgradedTrends]
 }
 
-/** Adds a window to the time for which the reading has been listed. */
+/** Adds a window to the time for which the node has reported the reading as worse. */
 export function aged(worse: WorseReading | null, durationMs: number): WorseReading | null {
   return worse && { ...worse, forMs: worse.forMs + durationMs }
 }
 
-/** A `widen` from before the node listed the reading only speeds the rollout up. */
+/** Whether the signers have accepted the worse reading, by a `widen` issued since the node reported it. */
 export function isAccepted(
   { declared, confirmations }: Analysis,
   context: AnalysisContext
@@ -298,8 +303,8 @@ function startGraceOf(
 }
 
 /**
- * Nodes without a result give no trends, but they do say that their reading stands still. That explains
- * a counter's level, and a gauge that the app offers only from its first signature.
+ * Whether the reading has stopped on other nodes too. That explains a low counter, or a missing gauge that
+ * the app offers only from its first signature.
  */
 function isStill(progress: readonly ProgressCheck[], level: ReadingCheck): boolean {
   return progress.some(
@@ -571,7 +576,7 @@ function forOldVersion(declared: DeclaredChecks): DeclaredChecks {
   return { ...declared, readings, progress, peers: beginPeerCheck(testers, peers.graceMs) }
 }
 
-/** What the old version still shows a period after its restart is the value to compare with. */
+/** Makes the old version's present value the usual one, once it has stayed worse for a whole period. */
 function withNewUsual(check: ReadingCheck): ReadingCheck | null {
   const usual = recentValue(check)
   if (check.state === 'passed') return check

@@ -1,4 +1,8 @@
-/** What other nodes say about a reading that only rises. Each result needs a majority of them. */
+/**
+ * Compares this node's progress with what other nodes report. Progress is a metric that only rises, such as a
+ * block height. Each node reports when it last rose and, for a gauge, its last digits. Most conclusions need
+ * a majority, since one node may be faulty or lying.
+ */
 import { lowerMedian, median } from '../../../../base/collections.ts'
 import { HOUR, SECOND } from '../../../../base/units.ts'
 import * as json from '../../../../records/json-format.ts'
@@ -7,9 +11,10 @@ import { readingsOf } from '../../sample.ts'
 import { pauseSlack, type Movement } from './usual-progress.ts'
 import { meanOf } from './readings.ts'
 
-// Nodes compare a gauge by its last digits, since they need only the distance between their values.
-// A node that has about the same value can restore the leading digits, and any other cannot.
-
+/**
+ * The last digits of a gauge. They give the distance between two nodes' values, but only a node with about
+ * the same value can restore the leading digits.
+ */
 export interface Position {
   /** A power of ten. It is infinite for the whole value, which version 0.31.0 sends. */
   readonly modulus: number
@@ -110,8 +115,8 @@ export interface OtherNodes {
 /** A node notices a rise within a minute, and its cause takes some seconds to reach all nodes. */
 export const toleranceMs = 70 * SECOND
 /**
- * One rise can be lost in a restart of the app. A fast reading fills the list of rises within minutes, so
- * many of them count whatever their age.
+ * The rises of another node that this one must have missed to be behind: `old` if one of them is older than
+ * the grace time (a restart can lose one), and otherwise `any`.
  */
 const missedRises = { old: 2, any: 8 }
 /** A node without an analysis records its readings every 30 seconds under any plan, and can be late. */
@@ -125,7 +130,7 @@ const referencesMax = 3
 
 /** How far the values of two nodes that are in step can differ, as a share of the value or of the modulus. */
 const marginShare = { ofValue: 1 / 1_000, ofModulus: 1 / 100 }
-/** Nodes of one chain differ by so many blocks at any pace. */
+/** Nodes of one chain may always differ by this many blocks. */
 export const marginMin = 2
 
 interface OwnPause {
@@ -279,9 +284,10 @@ function haveSameRises(a: readonly number[], b: readonly number[]): boolean {
   return b.length > 0 && isMatched(a, b) && isMatched(b, a)
 }
 
-// Compares the old version's rises with those of other nodes. A shared height rises on all nodes
-// together. A duty of the node's own, such as its turn to sign, trails the others on any version.
-
+/**
+ * How the old version's rises compared with those of other nodes. A shared height rises on all nodes
+ * together, but a node's own duty, such as signing, trails the others on any version.
+ */
 export const standingFormat = json.struct({
   /** Other nodes often rose while the old version did not, so a lag behind them is no finding. */
   wasTrailing: json.boolean,
@@ -302,7 +308,7 @@ interface OwnRecord {
   readonly graceMs: number
 }
 
-/** A restart of either node explains a smaller share of missed rises. */
+/** The old version was trailing a node if it missed more than this share of that node's rises. */
 const missedShare = 1 / 4
 /** Rises that are closer together than this lie near those of other nodes by chance. */
 export const denseGapMs = 6 * toleranceMs

@@ -1,4 +1,7 @@
-/** Turns the testers' results of `verify.peer` into one. It only states facts. */
+/**
+ * Combines the results of `verify.peer`, a test that up to three other nodes (the testers) run against this
+ * one, in repeated rounds. A majority passes the version. Two failures fail it once its grace time is over.
+ */
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import * as json from '../../../../records/json-format.ts'
 
@@ -53,7 +56,7 @@ export function observeRound(
   const ageMs = before.ageMs + durationMs
   if (round === null || !isRoundDue(before))
     return { ...before, ageMs, waitMs: Math.max(0, before.waitMs - durationMs) }
-  // A pass stays, or one liar would get a majority with another tester's first mishap.
+  // A tester's pass is kept. Otherwise one lying tester and one brief failure would fail the version.
   const passed = testers.filter(
     (key) => round.passed.includes(key) || before.last.passed.includes(key)
   )

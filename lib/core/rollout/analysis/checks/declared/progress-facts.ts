@@ -1,6 +1,8 @@
 /**
- * Collects and judges the facts about a reading that only rises, such as a block height: what it has
- * done on this node since the upgrade, and on other nodes meanwhile.
+ * Checks that a reading (an app metric) that only rises, such as a block height, keeps rising after an
+ * upgrade. `collectFacts` adds each window of measurements and other nodes' answers, and `judgeProgress`
+ * gives the state. A pause is a time without a rise, a lag is a value below that of other nodes, and a
+ * standstill is a long pause on most nodes. A level, such as a count of peers, is not judged here.
  */
 import { MINUTE } from '../../../../base/units.ts'
 import * as json from '../../../../records/json-format.ts'
@@ -456,7 +458,7 @@ function hasWaited(
     const waitedMs = others?.standStill === true ? Math.max(ageMs, wholePauseMs(check)) : ageMs
     return ageMs >= Math.max(graceMs, startGraceMs) && waitedMs >= waitMs(check, others, settings)
   }
-  // Nothing says that it will rise again, so only the first node gives it time.
+  // The reading may never rise again, so only the rollout's first node waits long for it.
   const isRepeated = usual.gaps > 1 && usual.gapMs <= slowestGapMs
   const firstNodeMs = Math.max(noticeMs, isRepeated ? settings.periodMs : graceMs)
   return (

@@ -1,6 +1,8 @@
 /**
- * Finds what is usual for a reading that has `bad` in `ota.json`, and compares the running version with
- * that. It only states facts.
+ * Compares the level of a reading (an app metric with a `bad` direction in `ota.json`) with the old
+ * version's. The usual range comes from the two-minute blocks of that version's history. A reading fails if
+ * it stays twice as bad as the worst normal value for its grace time, unless other nodes' trends show the
+ * same change. The caller decides what follows.
  */
 import { medianBy } from '../../../../base/collections.ts'
 import * as json from '../../../../records/json-format.ts'
@@ -15,7 +17,7 @@ export type Direction = 'down' | 'up'
 export type Trends = ReadonlyMap<string, number | null>
 
 const minReadings = 3
-/** A mean within so many standard errors of zero comes from a few bursts. */
+/** A mean within this many standard errors of zero comes from a few bursts, and is not compared. */
 const steadyErrors = 3
 /** A reading is not steady if its worst normal value is below this share of the usual one. */
 const steadyShare = 1 / 10
@@ -94,8 +96,8 @@ export function trendsOf(
 }
 
 /**
- * The change in the bad direction that most other nodes share; 1 if they share none. Null with fewer
- * than two of them, since the canary may be the only peer of a single one.
+ * The change in the bad direction that most other nodes share; 1 if they share none. Null if fewer than two
+ * nodes give a trend, since this node's own fault could affect a single one.
  */
 export function sharedTrend(
   others: readonly Trends[],
@@ -170,7 +172,7 @@ export const readingFormat = json.converted(
 /** As long as a block of the baseline, with the default plan. */
 export const spanWindows = 12
 const minScrapes = 3
-/** Beyond this factor, what is left of the demand allows no comparison. */
+/** If other nodes have changed by more than this factor, the state is `shared` and not `failed`. */
 const sharedFactor = 4
 
 /** A bad stretch is a regression only beyond this multiple of the old version's longest. */

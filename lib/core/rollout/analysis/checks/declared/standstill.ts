@@ -1,7 +1,8 @@
 /**
- * A reading that is known to be progress, such as a block height, has stopped on most nodes, or has yet
- * to rise on this one. This file has the rows of the table of blame for that, computes their facts, and
- * carries out the answer.
+ * Decides what a node does when a metric that must keep rising, such as a block height, has stopped on most
+ * nodes (a standstill), or has yet to rise on this one since its upgrade. Each case has a table of rules, or
+ * rows, whose first match says whether to continue, to wait, or to roll back and test the previous version.
+ * The functions compute the facts for those rows, and carry out the answer.
  */
 import { MINUTE } from '../../../../base/units.ts'
 import { findRow, type FaultRow } from '../../../../blame/blame.ts'
@@ -150,7 +151,7 @@ function beginningOf(
   return isOutageFix && !hasRisen ? 'at-planned-switch' : 'since-upgrades'
 }
 
-/** A duty rises too seldom to show that the chain had stopped, which its height shows within minutes. */
+/** Marks a slow reading as stopped before the upgrades if a faster one, such as the height, shows that. */
 export function withEarlierStandstill(
   check: ProgressCheck,
   all: readonly ProgressCheck[]

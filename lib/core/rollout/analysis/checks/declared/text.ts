@@ -1,6 +1,7 @@
 /**
- * Describes the declared checks for `status` and `why`, and says how long the wait for a rise takes. No
- * decision depends on it.
+ * Describes the checks that `ota.json` declares for `status` and `why`, and estimates how long they take.
+ * They cover the level of readings (app metrics), the progress of readings that only rise, and the test by
+ * peers. A standstill is a lack of progress on most nodes. No measurement depends on this file.
  */
 import { pluralize } from '../../../../base/format-text.ts'
 import { formatDuration } from '../../../../base/quantities.ts'
@@ -42,7 +43,7 @@ export function describeProgress(check: ProgressCheck): string {
   return isBehind ? `${pause}, while others advance` : pause
 }
 
-/** Completes the reading's name. */
+/** The rest of a sentence that begins with the reading's name. */
 export function describeStandstill(check: ProgressCheck): string {
   return `has not risen for ${describePause(wholePauseMs(check))}, here or on most other nodes`
 }

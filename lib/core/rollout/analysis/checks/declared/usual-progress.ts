@@ -1,6 +1,7 @@
 /**
- * When each reading of this node has risen, across releases. That tells whether it shows progress, and
- * which pauses are usual for it.
+ * Records when each reading (an app metric) has risen on this node, across releases. From that record it
+ * tells progress, such as a block height, from a level, such as a count of peers, and computes how long a
+ * pause between two rises may be before it is suspicious.
  */
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../base/units.ts'
 import * as json from '../../../../records/json-format.ts'
@@ -183,7 +184,7 @@ export const usualFormat = json.struct({
 
 export type UsualProgress = json.Infer<typeof usualFormat>
 
-/** A count of peers also rises after a start, so the value of a gauge helps to tell it from a height. */
+/** A gauge up to `usual` is probably a count of peers. From `ever` on, it is too large for one. */
 export const countMax = { usual: 100, ever: 10_000 }
 const risesNeeded = {
   /** In a counter, or in a gauge that is too large for a count of peers. */
@@ -204,10 +205,10 @@ const constantMs = 3 * HOUR
 /** A pause is unusual only beyond this multiple of the longest one. */
 export const pauseSlack = 3
 const minRegularBlocks = 8
-/** A reading that has risen in each block of its history is progress, if that has so many blocks. */
+/** The two-minute blocks of history, each with a rise, that make a reading count as regular progress. */
 const minRisingBlocks = 6
 
-/** How rarely a good release may exceed a node's own limit for a pause. */
+/** A good release may exceed the limit for a pause by chance once in this many cases. */
 export const falseAlarmOneIn = {
   /** For each wait of the first node for its pass, and for a standstill. */
   firstRise: 500,

@@ -1,4 +1,9 @@
-/** Checks output and the activity of workers, and carries out what the table of blame answers. */
+/**
+ * The canary check of the app's processes: more errors in their output, or queue workers that fall idle. For
+ * each such finding, the table of blame (the rules in `lib/core/blame`) says whether to roll back, or to
+ * block the rollout and ask the signers. After a rollback, the same measurements show whether the old version
+ * recovers.
+ */
 import {
   guessedSignals,
   type BlameSignal,
@@ -170,7 +175,7 @@ function checkOutput(
   return check.rises === 0 && isWatchOver(analysis, check.ageMs, settings) ? null : check
 }
 
-/** Facts come before guesses. */
+/** The present findings. Definite errors come before guesses from words or from idleness. */
 function findingsOf(analysis: Analysis, settings: AnalysisSettings): readonly Candidate[] {
   const { state, warmedUpMs, outputs, activity, question } = analysis
   // Requests that fail during a slow start print exceptions too.

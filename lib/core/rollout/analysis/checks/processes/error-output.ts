@@ -1,6 +1,7 @@
 /**
- * Looks for a lasting rise in the errors that an app prints, and in the connections that it drops.
- * For a queue worker, output is the only sign that its jobs fail.
+ * Looks for a lasting rise in the errors that an app prints, and in the connections that it drops. For a
+ * queue worker, output is the only sign that its jobs fail. The limits come from the old version's history.
+ * The rate is compared with them about once per `watchWindowMs`, and several rises in a row count.
  */
 import { MINUTE } from '../../../../base/units.ts'
 import type { BlameSignal } from '../../../../blame/analysis-rows.ts'
@@ -77,9 +78,11 @@ export const outputFormat = json.struct({
 /** Rates are in lines per millisecond. */
 export type OutputCheck = json.Infer<typeof outputFormat>
 
-/** The whole fleet is watched at once after the period, so a short outage must not count then. */
+/** The rises in a row that count. More are needed after the period, when one outage would hit all nodes. */
 const risesNeeded = { inPeriod: 2, later: 6 }
-/** The next attempt may repeat the old version's noisy start for so many times as long, and as loudly. */
+/**
+ * The next attempt may repeat the old version's start-up errors, at these multiples of their time and rate.
+ */
 const noisyStartSlack = { time: 2, rate: 3 }
 const noCounts = { lines: 0, requests: 0, durationMs: 0 }
 
@@ -251,7 +254,7 @@ export function describeOutputRise(check: OutputCheck): string {
   return `error output rose ${describeOutput(check)}`
 }
 
-// Long connections are too few to be compared as requests. A broker that refuses every login drops them.
+/** Dropped connections are checked only if the old version held this many long ones, such as WebSockets. */
 const minOpen = 3
 /** A version that holds this share of the usual connections refuses only some clients. */
 const heldShare = 1 / 4

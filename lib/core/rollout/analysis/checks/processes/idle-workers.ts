@@ -1,7 +1,7 @@
 /**
- * How much work queue workers do. Looks for a worker that was steadily busy and falls idle at the
- * upgrade, as one does that listens to the wrong queue. Such a worker neither crashes nor prints
- * errors.
+ * Measures the CPU time, input and output of queue workers, and looks for one that was steadily busy and
+ * falls idle at the upgrade, as when it listens to the wrong queue. Such a worker neither crashes nor prints
+ * errors. Four idle comparisons with the old version's usual activity count as a finding.
  */
 import { MINUTE, SECOND } from '../../../../base/units.ts'
 import * as json from '../../../../records/json-format.ts'
@@ -242,7 +242,7 @@ const idleToReport = 4
 /** One busy comparison can be the end of a slow start, or a garbage collection. */
 const busyToClear = 2
 const batchesToClear = 2
-/** With so many lines a second, few windows have none. */
+/** A worker that usually prints this many lines a second has no jobs if a window has none. */
 const steadyLines = 0.2
 const minBaselineMs = 20 * SECOND
 /** A result waits this long for a first reading of a worker. */

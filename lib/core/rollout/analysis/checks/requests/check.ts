@@ -1,7 +1,8 @@
 /**
- * The two checks of requests. The check for a gross failure acts once that has lasted, and once it is
- * this node's turn. The statistical check also compares the plan's metrics, and tells for both whether
- * a regression is still there.
+ * Connects the two checks of requests to the canary analysis. `grossCheck` acts when many requests keep
+ * failing, but first lets the nodes with that failure agree on one that rolls back. `requestCheck` runs the
+ * statistical test of each signal (a share of failed or slow requests, or a metric). After a regression,
+ * `checkRecovery` tells for both whether the version that now serves still shows it.
  */
 import { isLastAttempt } from '../../../../blame/attempts.ts'
 import { choosingRow } from '../../../../blame/turn-rows.ts'
@@ -45,7 +46,7 @@ function observe(analysis: Analysis, window: CheckWindow, settings: AnalysisSett
   return observeWindow(analysis, window, settings, window.context)
 }
 
-/** They also serve the check for a gross failure. */
+/** How a regression is followed and described, also after a gross failure. */
 export const requestRegressions: Omit<Regressions, 'isOwn'> = {
   follow: observe,
   describe: describeRequestFinding
@@ -226,8 +227,8 @@ export const grossCheck: Check<json.Infer<typeof format>> = {
 }
 
 /**
- * `before` has the streaks of a window, and `judged` also what the other checks make of that window. While
- * the node waits for another member, they do not get it.
+ * Acts on a gross failure that has lasted. `before` includes this window's failures, and `judged` also the
+ * later checks' results, which are dropped while the node waits for another member to test the old version.
  */
 function answerGrossFailure(
   before: Analysis,

@@ -1,4 +1,8 @@
-/** Counts the server errors that the old version did not give: on all routes together, and path by path. */
+/**
+ * Counts the server errors that the old version (the baseline) did not give, by scope: all routes together,
+ * or one path. A route is a path that has worked; the others share `unmatchedRoute`. `checkRollback` uses the
+ * same limits to judge a release that returns to earlier files.
+ */
 import { memoize } from '../../../../base/memoize.ts'
 import { MINUTE, SECOND } from '../../../../base/units.ts'
 import { unmatchedRoute } from '../../../../records/measurement.ts'
@@ -71,7 +75,7 @@ export function errorsByScope(sample: Sample, counts: (scope: string) => boolean
   let known = noTally
   for (const name of sample.routes.keys()) known = addTallies(known, tallies.get(name) ?? noTally)
   tallies.set(allRoutes, known)
-  // The 4xx of such paths are a scanner's.
+  // For paths that have never worked, only server errors count: their 4xx answers usually go to scanners.
   const { failures } = sample.routes.get(unmatchedRoute) ?? emptyRoute
   if (counts(unmatchedRoute))
     tallies.set(unmatchedRoute, addTallies(known, { failed: failures, requests: failures }))
@@ -98,7 +102,7 @@ export function expectedErrors(baseline: Sample, tallies: Tallies): number {
   }, 0)
 }
 
-/** A few requests show little. */
+/** The share of failures, out of at least `minRequests`, so that a few requests cannot make it high. */
 function usualShare({ failed, requests }: FailureCount): number {
   return failed / Math.max(minRequests, requests)
 }
@@ -116,7 +120,10 @@ const shares = {
 /** A plan can only widen these. */
 export const leastMargins: Margins = { ratio: 2, absolute: 0 }
 
-/** Those shares for one scope, with its usual failures. `mixShare` is usual for the present mix of routes. */
+/**
+ * The `least` and `urgent` of `shares` for one scope, raised by the old version's failures in `tally`.
+ * `mixShare` is the share that the old version would have failed with the present mix of routes.
+ */
 export function limitsOf(
   tally: FailureCount,
   scope: string,
@@ -202,9 +209,10 @@ export function withoutPaths(sample: Sample, names: readonly string[]): Sample {
   }
 }
 
-// Tells within seconds whether a rollback breaks a server that worked. The old files may no longer suit
-// the database, and the analysis takes minutes, by which time every node would have them.
-
+/**
+ * Tells within seconds whether a rollback release breaks a server that worked, as when the old files no
+ * longer suit the database. The full analysis takes minutes, by which time every node would have them.
+ */
 export type RollbackCheck =
   | { readonly kind: 'works' | 'pending' }
   | { readonly kind: 'breaks'; readonly failed: number; readonly requests: number }

@@ -1,7 +1,8 @@
 /**
- * Finds a gross failure: many requests, of all routes or of one path, get a server error or no answer,
- * unlike on the old version. That needs neither a baseline nor a statistical test, only some time: the more
- * requests fail, the less.
+ * Finds a gross failure: many requests get a server error or no answer, unlike on the old version. That needs
+ * no statistical test. A streak counts the requests of one scope (all routes, or one path) since they began
+ * to fail, and the more of them fail, the sooner the node rolls back to test the old version. An attempt is
+ * one installation of the release, and `confirmations` counts those that only the release failed.
  */
 import { maxRoutes, unmatchedRoute } from '../../../../records/measurement.ts'
 import { minRequests, type AnalysisSettings } from '../../../plan/analysis-settings.ts'
@@ -101,28 +102,28 @@ type ScopedStreak = readonly [scope: string, streak: Streak]
 const minFailures = 20
 /** A window with more failures than this share began after the onset. */
 const wholeWindowShare = 0.9
-/** A window continues a streak with this part of the share that the streak needs. */
+/** A window continues a streak if its share of failures reaches this fraction of the required share. */
 const windowShare = 0.75
 /** A window with this share may have had the onset near its end. */
 const onsetShare = 0.05
-/** The old version shares a failure if it has this part of the release's share. */
+/** Failures are not the release's if the old version has at least this fraction of its share. */
 const sharedPart = 0.1
 /** A less urgent streak often ends by chance, which does not show that a service comes and goes. */
 const steadyUrgency = 0.5
-/** So many failures shorten the windows and delay a success, and so many successes end a streak. */
+/** This many failed requests shorten the windows and delay a pass. This many successes end a streak. */
 const notable = 5
-/** So many successes beside each failure do not count towards that. */
+/** Each failure cancels this many of the successes that would end a streak. */
 const successesPerFailure = 3
 /**
  * The windows for which a failure must last. A service that comes and goes can recover just as the node
  * rolls back. The second attempt goes back sooner, so that the old version then meets that outage.
  */
 const lastingWindows = { first: 8, again: 3, atSameAge: 1 }
-/** So many usual gaps without a request are no chance. */
+/** A path's streak ends after this many of its usual gaps without a request. */
 const pauseGaps = 10
-/** In a test of the old version, so many windows can show that the rollback has helped. */
+/** The windows for which the old version must work after the rollback, by how widely the release failed. */
 export const recoveryWindows = { usual: 6, allRoutes: 3, everyRequest: 1 }
-/** Both tests of the old version, the switches and the halt take at most so many windows. */
+/** The windows to allow for both tests of the old version, the handovers and the halt. */
 const windowsBesideAttempts = 6
 
 /** `retried` is the attempt before, after its test of the old version. */
@@ -239,7 +240,7 @@ function newErrorsOf(
     ...failingPathsOf(replaced?.before ?? emptySample),
     ...(gross?.oldBugs.filter((one) => !isPath(one)) ?? [])
   ])
-  // A version whose routes served almost nothing is no refuge.
+  // If the old version served almost nothing, a rollback would not help.
   const { good, bad } = userOutcomes(baseline)
   if (good < minRequests && bad >= minRequests) return () => false
   const ignoresNewPaths = ignoredKinds.includes('new-paths')
@@ -264,7 +265,7 @@ function limitsFor(
   )
 }
 
-/** Up to 1. The time for which a failure must last is divided by it, so that the harm is the same. */
+/** From 0 to 1, by the share of failures. At half the urgency, a failure must last twice as long. */
 function urgencyOf([scope, streak]: ScopedStreak, analysis: Analysis): number {
   const { usual, urgent } = limitsFor([scope, streak], analysis)
   return Math.min(1, (shareOf(streak) - usual) / (urgent - usual))
@@ -431,7 +432,7 @@ export function leastTestWindows(analysis: Analysis, settings: AnalysisSettings)
   return recoveryWindows[scope === allRoutes ? 'allRoutes' : 'usual']
 }
 
-/** So many failures must be missing on the old version. A lower share needs more, or chance would decide. */
+/** The failures that the release would have had in the old version's test, before a recovery counts. */
 export function leastMissingFailures({ gross }: Analysis): number {
   return gross?.found ? Math.min(minFailures, minBadRequests / gross.found.urgency) : 0
 }
@@ -465,7 +466,7 @@ function hasBegunWell({ gross }: Analysis, { minWarmUpMs }: AnalysisSettings): b
   return (gross?.found?.onsetMs ?? 0) > minWarmUpMs
 }
 
-/** For how long the old version must then work. No attempt corrects a verdict, so that takes longer. */
+/** How long the old version must work if an outage may come and go; longer if the verdict is final. */
 export function steadyMs(analysis: Analysis, settings: AnalysisSettings): number {
   const isDeciding = analysis.confirmations > 0 && hasBegunWell(analysis, settings)
   return isDeciding ? (2 * settings.periodMs) / 3 : settings.maxWarmUpMs

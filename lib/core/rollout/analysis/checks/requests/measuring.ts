@@ -1,4 +1,11 @@
-/** Judges the windows of the new version: until its result, and in the watch after that. */
+/**
+ * Compares the new version's requests with the old version's, one time window at a time: `measure` until
+ * there is a result, and `watch` after a pass. The old version either serves at the same time (a split), or
+ * was recorded before the upgrade (the baseline). Each signal, such as the share of errors, gathers evidence
+ * in a sequential test. After a regression the node may roll back and make a second attempt: `repeats` is
+ * then the regression to confirm or rule out, and `confirmations` counts the failed attempts after which
+ * the old version worked. `question` is a finding that waits for an answer from the signers.
+ */
 import {
   enter,
   hasPassed,
@@ -46,7 +53,7 @@ import { isSameFinding, metricFinding } from '../../finding.ts'
 
 /** With fewer windows, the test could not have raised an alarm. */
 const minWindows = 8
-/** A result from this many requests is not measured further in the watch. */
+/** After a pass on fewer requests than this, the watch begins with the normal margins. */
 const conclusiveRequests = 2_000
 /** During the warm-up, only a larger share of bad requests counts: at first, and on a retry. */
 const grossShare = { first: 0.5, retry: 0.9 }
@@ -151,7 +158,8 @@ export function measure(
     return returned
   const next =
     findRegression(analysis, signals, window, settings) ?? conclude(analysis, signals, settings)
-  // A second attempt cannot pass before it has outlived the first, but its split can end.
+  // A second attempt may pass only after it has run longer than the first did before it regressed.
+  // Other changes, such as the move from a split to the baseline, need not wait.
   return hasPassed(next) && leftToOutlastMs(analysis) > 0 ? analysis : next
 }
 
@@ -162,7 +170,7 @@ function awaitsLateSymptom(analysis: Analysis, { maxWarmUpMs }: AnalysisSettings
   return isLate && warmedUpMs !== null && leftToOutlastMs(analysis) > 0
 }
 
-/** The good requests before a late regression would hide it. */
+/** Judges only the requests since the symptom began, because earlier good ones would hide it. */
 function sinceOnset(analysis: Analysis): Analysis {
   return { ...analysis, method: 'baseline', canary: analysis.recent, control: emptySample }
 }
@@ -197,7 +205,8 @@ function endWarmUp(
   const mayBeColdStart = ({ duringWarmUp }: Signal): boolean =>
     duringWarmUp !== lasting?.duringWarmUp
   if (elapsedMs < maxWarmUpMs && cold.some(mayBeColdStart)) return analysis
-  // The tests that have not begun yet still have the weight of a regression from the start.
+  // Signals that are ignored during the warm-up begin their test now. Those that still look bad get the
+  // evidence that a first window starts with, since they may have been bad from the start.
   const evidence = new Map(analysis.evidence)
   for (const { key, duringWarmUp } of cold) {
     if (duringWarmUp === 'nothing') evidence.set(key, initialEvidence)
@@ -215,7 +224,10 @@ function isTooFew({ route }: Signal, { bad, total }: LimitedShare): boolean {
   return route === null && bad < minBadRequests && 2 * bad >= total
 }
 
-/** Dropping evidence is always valid, and spares the arithmetic for signals that are fine. */
+/**
+ * Adds a window to each signal's evidence, and forgets values near zero. Lowering evidence cannot cause a
+ * false alarm, and a signal without any needs no arithmetic while it is within its limit.
+ */
 function addWindow(
   { evidence, windows, state }: Analysis,
   signals: readonly Signal[],
@@ -307,7 +319,8 @@ function conclude(
   const looksWorse =
     signals.some((signal) => exceedsLimit(signal, overall(signal, analysis), isLater)) ||
     sharesFailures(analysis, settings)
-  // A share of the traffic may be too little for proof, which all of it then gives.
+  // A split may give the new version too few requests to prove a regression. So end the split, and compare
+  // all of the traffic with the baseline.
   if (looksWorse && analysis.method === 'split' && elapsedMs >= maxSplitMs(settings))
     return compareWithBaseline(analysis, settings)
   if (looksWorse && elapsedMs < settings.extendedMs) return analysis
@@ -315,7 +328,8 @@ function conclude(
   if (windows >= minWindows && isSufficient(measured, isRepair(analysis), settings)) {
     return accept(analysis, 'passed', settings)
   }
-  // If the traffic cannot confirm its own regression within the period, the pass counts after all.
+  // A pass of the `verify` command or of the declared checks can stand in for traffic. When this attempt
+  // repeats a regression in traffic, it does so only after a whole period without enough traffic.
   const mayUsePass =
     isVerified(analysis) ||
     analysis.declared?.replacesTraffic === true ||
@@ -411,15 +425,15 @@ function lacksTraffic(
 }
 
 /**
- * Whether the node relies on those before it, and on its watch. If none of them had traffic, it
- * does so only if it has none either.
+ * Whether a short measurement is enough: another node has passed, and this one has no confirmed regression.
+ * If the earlier nodes had no traffic, this one must lack traffic too.
  */
 function reliesOnEarlierNodes(analysis: Analysis, settings: AnalysisSettings): boolean {
   const { isFirstNode, isFirstStage, confirmations } = analysis
   return !isFirstNode && confirmations === 0 && (!isFirstStage || lacksTraffic(analysis, settings))
 }
 
-/** A warm-up is often extended by so many windows by chance. */
+/** Noise often prolongs the warm-up by this many windows. Only a longer delay is suspicious. */
 const chanceWindows = 2
 /** Two clearly bad windows in a row raise a signal's evidence above this. */
 const borderlineEvidence = 0.05
@@ -442,8 +456,9 @@ function isBorderline(analysis: Analysis, settings: AnalysisSettings): boolean {
 }
 
 /**
- * The ways in which this attempt can end early. It needs the most after a regression, in doubt, and
- * under a split, where a few minutes bring too few requests for rare routes.
+ * The combinations of time and successful requests with which this attempt can end early. The strictest
+ * apply after a regression, in a borderline case, and under a split, where a few minutes bring too few
+ * requests for rare routes.
  */
 export function earlyResultsOf(
   analysis: Analysis,

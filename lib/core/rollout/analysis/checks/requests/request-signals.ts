@@ -1,8 +1,8 @@
 /**
- * A signal expresses one aspect of a version as a share of bad observations with a limit. Every request
- * is compared with the baseline of its own route, so a change in the mix of routes neither hides nor
- * causes an alarm. Each kind of signal exists once for all routes together and, with wider margins,
- * once for each route that has enough requests.
+ * Builds the signals of requests from the old version's measurements (the baseline). A signal counts bad
+ * requests of one kind (failed, refused, unanswered or slow), and has a limit for their share. Each request
+ * is compared with its own route, so a change in the mix of routes neither hides nor causes an alarm. Each
+ * kind has a signal for all routes together, and one with wider margins for each busy route.
  */
 import { unmatchedRoute, type RouteCounts } from '../../../../records/measurement.ts'
 import { minRequests } from '../../../plan/analysis-settings.ts'
@@ -142,7 +142,7 @@ const minOwnSuccesses = 10
 const steadySuccessShare = 0.75
 /** A ratio means little at a high rate, so no margin exceeds this share of the good requests. */
 const maxLostShare = 1 / 3
-/** Beyond this, a route cannot become clearly worse. */
+/** A route with a higher share of bad requests is not judged, since it cannot become clearly worse. */
 const maxJudgedRate = 0.8
 
 /** The tail varies more than the median, so it has wider margins and needs more requests. */
@@ -180,7 +180,7 @@ export function requestSignals(
   ]
 }
 
-/** Server errors on paths without a route, as a share of all requests. Their 4xx are a scanner's. */
+/** Server errors on paths that never worked, as a share of all requests. Their 4xx usually go to scanners. */
 function newPathSignals(
   baseline: Sample,
   margins: Margins,

@@ -1,4 +1,8 @@
-/** Selects the signals for a baseline or a traffic split, and defines those of named metrics. */
+/**
+ * Selects the signals that the canary analysis tests, and builds those of named metrics. A signal is a share
+ * of bad observations with a limit. The limit comes from the old version: from its record before the upgrade
+ * (the baseline), or from its traffic while both versions serve (a split).
+ */
 import { PPM } from '../../../../base/units.ts'
 import type { MetricSpec } from '../../../plan/gate-extensions.ts'
 import {
@@ -141,7 +145,7 @@ export function lacksControl(
   signal: Signal,
   settings: AnalysisSettings
 ): boolean {
-  // A crawler is one client.
+  // Such errors may come from one crawler, which reaches only one of the versions.
   if (signal.finding.kind === 'new-paths') return true
   const isInBaseline = signalsFor(baseline, settings).some(({ key }) => key === signal.key)
   if (method === 'baseline' || !isInBaseline) return false
