@@ -1,3 +1,8 @@
+/**
+ * Decides at startup which release is installed. The pointer (the file `current`) names that release and its
+ * generation, a folder of app data. A crash can leave the pointer and the journal in disagreement.
+ */
+
 import type { EdgeLine, JournalDraft } from '../records/journal-line.ts'
 import type { Pointer } from '../records/current-pointer.ts'
 import { edgeNumbers } from './edges/edge-numbers.ts'

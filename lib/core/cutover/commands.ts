@@ -1,3 +1,8 @@
+/**
+ * The work that the upgrade state machine asks the daemon to do. An op is one numbered upgrade attempt, a
+ * slot (`a` or `b`) holds one app process, and a `gen` is one folder of app data.
+ */
+
 import type { QuarantineReason } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
 import type { Reason } from './failure-reasons.ts'

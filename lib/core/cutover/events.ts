@@ -4,7 +4,11 @@ import type { Reason } from './failure-reasons.ts'
 import type { GroupFacts, HandoverPlan, ProcessFinding, SlotName, Verdict } from './state.ts'
 import type { ProcessFacts } from '../blame/process-rows.ts'
 
-/** Inputs of the cutover state machine. An event with an outdated op number is ignored. */
+/**
+ * Inputs of the state machine that upgrades the app: results of its commands, events of the app's processes,
+ * and requests of the fleet or the operator. `op` numbers an upgrade attempt, and an event with an outdated
+ * number is ignored. A slot (`a` or `b`) holds one app process, and `live` is the installed release's slot.
+ */
 export type Event =
   /** Download the release and make it ready to install. */
   | { readonly tag: 'set-target'; readonly release: ReleaseName; readonly kind: string }
@@ -104,7 +108,7 @@ export type Event =
       /** Some clients leave the replaced version only when it is stopped. */
       readonly needsSignal: boolean
     }
-  /** The pause waits for long requests, or that wait is over. */
+  /** `hasBegun` is false while the downtime is put off for long requests, and true once it begins. */
   | { readonly tag: 'pause'; readonly hasBegun: boolean }
   /** The process missed two watchdog heartbeats. */
   | { readonly tag: 'watchdog'; readonly slot: SlotName }
@@ -139,7 +143,9 @@ export type Event =
   | { readonly tag: 'completed'; readonly release: ReleaseName }
   | { readonly tag: 'superseded'; readonly release: ReleaseName }
   | { readonly tag: 'hold'; readonly on: boolean }
-  /** Releases below a floor; `forbiddenTargets`: those of them that were aborted as well. */
+  /**
+   * Releases below a floor, the oldest version that the signers allow. `forbiddenTargets` were also aborted.
+   */
   | {
       readonly tag: 'floor'
       readonly noRollbackTo: readonly ReleaseName[]
@@ -181,7 +187,7 @@ export type Event =
   | { readonly tag: 'worked-elsewhere'; readonly release: ReleaseName }
   /** The release's start converts the data, which its predecessor on this node then cannot read. */
   | { readonly tag: 'conversion'; readonly release: ReleaseName }
-  /** The node knows its floors and its group again, and can judge a machine that keeps going down. */
+  /** The node knows its rollback limits and its cluster again, so it can judge repeated machine crashes. */
   | { readonly tag: 'machine-test' }
   | GroupEvent
   | { readonly tag: 'tick' }
@@ -193,7 +199,7 @@ export type Event =
 /** Events that follow from the health of the other members, under `maxUnavailable`. */
 export type GroupEvent =
   | { readonly tag: 'group'; readonly group: GroupFacts | null }
-  /** The held failure of a trial counts. */
+  /** The pending failure of a trial now causes a rollback. */
   | { readonly tag: 'roll-back-trial' }
   /** The scheduled rollback is due now. */
   | { readonly tag: 'hasten-rollback' }

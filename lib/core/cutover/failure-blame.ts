@@ -1,4 +1,9 @@
-/** Computes the facts about a failed process, and asks the table of blame. */
+/**
+ * Decides whose fault a failed process is: the release's, the host's or an outage's. This file only turns the
+ * upgrade's state into facts. The decision tables in `core/blame/` match them to a rule ("row") with an
+ * action. A "late" failure is one after the trial, and the group is the node's cluster under
+ * `maxUnavailable`.
+ */
 import { unreachable } from '../base/assert.ts'
 import { MINUTE, SECOND } from '../base/units.ts'
 import {
@@ -24,7 +29,9 @@ import { lateFailureOf, type LateFailure } from './failure-state.ts'
 
 /** A failure that begins this soon after the daemon's start is attributed to the restart. */
 const bootMs = 10 * MINUTE
-/** A service that only restarts is back within this time. A crash loop spans at least two runs. */
+/**
+ * A failure that goes on this long counts as lasting, since a restarting dependency would be back by then.
+ */
 const briefOutageMs = 45 * SECOND
 
 const groupStates = { open: 'unknown', own: 'healthy', lasting: 'down' } as const
@@ -43,7 +50,7 @@ const signals: Readonly<Partial<Record<Reason, ProcessFacts['signal']>>> = {
 export type CutoverEvent =
   /** The web process has failed in its trial. */
   | { readonly tag: 'trial-failure'; readonly reason: Reason }
-  /** Such a failure has been held. The stop guard gives a rollback its turn. */
+  /** Such a failure is pending. The caller asks the cluster for permission before any rollback. */
   | { readonly tag: 'held-failure'; readonly reason: Reason }
   /** A process fails while the web process serves. */
   | {
@@ -170,7 +177,7 @@ export function followsBoot({ isRebooted, recoveredMs }: CutoverState, nowMs: nu
 }
 
 function canRollBack(state: CutoverState, seen: CutoverEvent): boolean {
-  // The app is down, so a floor does not stand in the way.
+  // The app is down, so even a version below the signers' minimum (floor) may start, unless it was aborted.
   if ('op' in seen) return !state.forbiddenTargets.includes(seen.op.from?.release ?? '')
   return findRollbackTarget(state, reasonOf(seen)) !== null
 }

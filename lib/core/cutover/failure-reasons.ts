@@ -1,3 +1,8 @@
+/**
+ * The reasons for which an upgrade attempt can end, each with the party at fault, a text for people and an
+ * error code. The party decides the kind of quarantine, which keeps the node from starting the release again.
+ */
+
 import type { Code } from '../base/error-codes.ts'
 import type { QuarantineReason } from '../records/journal-line.ts'
 

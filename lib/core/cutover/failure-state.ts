@@ -1,6 +1,7 @@
 /**
- * What a node is doing about a failure. It is in at most one of these states, each of which carries
- * its own times and counters. spec/failures.md has the diagram, and `step-builder.ts` asserts it.
+ * What a node is doing about a failure of its app. It is in at most one of these states, each with its own
+ * times and counters. The op is the upgrade attempt, which is `stuck` if its rollback was impossible or has
+ * failed. spec/failures.md has the diagram, and `step-builder.ts` asserts it.
  */
 import { mapTimes, type TimeMap } from '../base/map-times.ts'
 import type { ReleaseName } from '../records/current-pointer.ts'
@@ -11,7 +12,7 @@ export type Failure = InstalledFailure | OldVersionCheck
 /** The installed version fails. The state of the op determines which of these it can be. */
 export type InstalledFailure = PendingFailure | LateFailure | NoOtherVersion | FailedRollback
 
-/** A failure in a trial that awaits the group's verdict. */
+/** A failure in a trial, pending until the cluster's other members show whether it is an outage. */
 export interface PendingFailure {
   readonly kind: 'held'
   readonly reason: Reason

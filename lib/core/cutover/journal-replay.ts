@@ -1,4 +1,8 @@
-/** Converts between the cutover state and journal lines. */
+/**
+ * Converts between the upgrade state machine's state and the lines of its journal, from which a restarted
+ * daemon rebuilds that state. An `edge` line records a transition with the whole op (the upgrade attempt)
+ * after it.
+ */
 import { unreachable } from '../base/assert.ts'
 import type { EdgeLine, JournalDraft, VerdictsLine } from '../records/journal-line.ts'
 import { isRestartOp } from './edges/operation.ts'

@@ -1,4 +1,8 @@
-/** Rules for quarantining a release, on a node or in the library, and for lifting the quarantine. */
+/**
+ * Rules for a quarantine, which keeps a node or the library from starting a release, and for retries. Its
+ * kind says who is at fault: the release (`own`), the machine (`host`), or a halt or abort (`fleet`). The
+ * functions return journal lines, which the caller stores.
+ */
 import { backoffMs } from '../base/backoff.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../base/units.ts'
 import type { QuarantineLine, QuarantineReason, UnquarantineLine } from '../records/journal-line.ts'

@@ -1,3 +1,9 @@
+/**
+ * Resumes an interrupted upgrade when the daemon starts, from the journal and the processes that still run.
+ * The op is the upgrade attempt, and a slot (`a` or `b`) holds one app process. The pointer is the file that
+ * names the installed release, and the flip is its atomic replacement during the handover.
+ */
+
 import { SECOND } from '../base/units.ts'
 import type { JournalDraft } from '../records/journal-line.ts'
 import type { Pointer } from '../records/current-pointer.ts'
@@ -309,7 +315,10 @@ function resumeTrial(step: StepBuilder, op: Op): void {
   if (op.gen === op.from?.gen) step.command({ tag: 'arm', on: live, to: otherSlot(live) })
 }
 
-/** The node must know its floors before it rolls back, so the release's start waits for that. */
+/**
+ * Delays the start of a release that is suspected of crashing the machine, until the node knows which
+ * versions it may roll back to.
+ */
 function awaitsMachineTest(step: StepBuilder): boolean {
   const { isMachineTestDue, op, slots, live } = step.state
   if (!isMachineTestDue || op?.state === 'stuck' || slots[live] !== null) return false

@@ -1,4 +1,7 @@
-/** Finds the version that a rollback would start. */
+/**
+ * Finds the version that a rollback would start, and what happens to the app's data. The previous version can
+ * be ruled out by an irreversible migration, or by a floor: the oldest release that the signers allow.
+ */
 import { findGround, type Ground } from '../grounds/switch-rule.ts'
 import type { Pair } from '../records/current-pointer.ts'
 import { isRestartOp } from './edges/operation.ts'

@@ -10,7 +10,9 @@ import type { CutoverState } from './state.ts'
 import { trialLeftMs } from './trial-clock.ts'
 import { versionHealth } from './version-health.ts'
 
-/** A stop within this time of the app's start is soon after it. It is longer than a default trial. */
+/**
+ * A machine crash within this time of the app's start may be the release's fault. It exceeds a default trial.
+ */
 export const soonMs = 15 * MINUTE
 const firstWriteMs = 15 * SECOND
 
@@ -39,7 +41,7 @@ export const runRecordFormat = json.struct({
 
 export type RunRecord = json.Infer<typeof runRecordFormat>
 
-/** The age of the run at the next write, which a run that ends with this record has not reached. */
+/** The run's age at the next write. If this record is the last, the run was shorter than that. */
 export function nextWriteMs({ upMs }: Pick<RunRecord, 'upMs'>): number {
   return upMs < soonMs ? Math.min(soonMs, Math.max(firstWriteMs, 2 * upMs)) : upMs + soonMs
 }

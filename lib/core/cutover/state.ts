@@ -142,7 +142,10 @@ export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {
   readonly acceptsDataLoss: boolean
   /** In a rollback: the release had passed its probe, so the node can return to it. */
   readonly hasServed?: true
-  /** The ground of its latest switch. Older daemons record none, and a restart needs none. */
+  /**
+   * The rule of `core/grounds/` that allowed its latest switch. Absent for a restart, or from an older
+   * daemon.
+   */
   readonly ground?: string | undefined
   /** The old process has stopped writing. Not journaled: a crash restarts the handover. */
   readonly isQuiesced: boolean
@@ -215,7 +218,7 @@ export interface FailedAttempt {
   readonly verdicts: Verdicts | null
 }
 
-/** What spaces the next attempt of a release, so that one outage cannot fail both. */
+/** The last failure of a release. The next attempt is delayed, so that one outage cannot fail both. */
 export interface LastFailure {
   readonly release: ReleaseName
   /** Null once the old version has failed too, or a person has ended the wait. */

@@ -1,3 +1,9 @@
+/**
+ * `StepBuilder` collects what one event does to the upgrade state machine (new state, journal lines,
+ * commands), and asserts that each change is legal. An op is an upgrade attempt, an edge a journaled
+ * transition, a slot the place of one app process, and a row a rule of `core/blame/`.
+ */
+
 import { assert } from '../base/assert.ts'
 import type { Decision } from '../blame/blame.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
@@ -22,8 +28,9 @@ import { quarantineLine } from './quarantine.ts'
 import type { CutoverState, Op, OpState, ReleaseDecision, Slot, SlotName } from './state.ts'
 
 /**
- * Only the edge that begins a switch is checked, so one that an older daemon has journaled without a
- * ground is finished. A restart, as for new variables, and a first install leave no release.
+ * Asserts that a switch of releases records its ground, the rule that allows it (see `core/grounds/`). Only
+ * its first edge is checked, so a switch that an older daemon began can finish. Restarts and first installs
+ * need none.
  */
 function assertGround(before: Op | null, after: Op | null): void {
   if (after === null || after.from === null || isRestartOp(after)) return

@@ -1,4 +1,7 @@
-/** A trial counts only the time that the release has served, so its deadline moves while it does not. */
+/**
+ * Pauses the clock of a trial (the period after a handover in which a failure causes a rollback) while the
+ * release does not serve, by moving the trial's deadline.
+ */
 import type { CutoverState, Op } from './state.ts'
 import type { StepBuilder } from './step-builder.ts'
 import { versionHealth } from './version-health.ts'

@@ -54,7 +54,7 @@ export function servingRelease({ slots, routed, pointer }: CutoverState): string
   return (routed && slots[routed]?.release) ?? pointer?.release ?? ''
 }
 
-/** A version that has worked this long has reached the services that it needs. */
+/** After this long, a release counts as having worked here, so it could reach the services that it needs. */
 const workedAfterMs = 30 * SECOND
 /** The installed release, its predecessor, and a release that was rolled back. */
 const rememberedReleases = 3

@@ -1,4 +1,8 @@
-/** Derives what the fleet and the operator are told about the installed release's health. */
+/**
+ * Derives from the upgrade's state what the fleet and the operator are told about the app: its health,
+ * failures whose cause is still open, and alarms. A "late" failure is one after the release's trial, and an
+ * op (upgrade attempt) is `stuck` if its rollback was impossible or has failed.
+ */
 import type { Code } from '../../core/base/error-codes.ts'
 import { isOldFailureExpected } from '../../core/cutover/edges/failed-conversion.ts'
 import { isLateFirstInstall } from '../../core/cutover/edges/late-first-install.ts'
@@ -67,7 +71,7 @@ function supervisedHealth(state: CutoverState): Health | null {
   const isSwitching = op !== null && !isBefore(op.state, 'cutover')
   if (isSwitching || slot === null || slot.release !== pointer?.release) return null
   const isBad = status === 'unready' && !isServing
-  // A member's failing trial is committed when a fix is about to replace it.
+  // In a cluster, a failing trial is committed when a fix is about to replace it, so that proves no health.
   if (lateFailure === null && state.group !== null && !isServing && !isBad) return undecided
   if (lateFailure === null) return { loopedMs: null, isBad }
   const { isCrashLoop } = lateFailure

@@ -26,8 +26,10 @@ import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { hasSucceeded } from '../../core/evidence/reports/reporter.ts'
 
 /**
- * Translates a rollout decision into ordered events for the cutover state machine. Events that
- * would have no effect are omitted, since each would be logged at every reconcile.
+ * Translates a rollout decision (what this node should run) into ordered events for the cutover state
+ * machine, which installs releases. `op` is its upgrade attempt in progress, and a floor is the oldest
+ * release that the signers allow. Events without an effect are omitted, since each would be logged at every
+ * decision.
  */
 export function cutoverEvents(
   decision: Decision,
@@ -153,9 +155,9 @@ function completionEvents(
 }
 
 /**
- * No release waits for the trial of a first install, which has no version to return to, or of a
- * stopped release that the node cannot leave. One with plan `fast` or a paced plan does not wait for
- * the trial of a release whose rollout is over either.
+ * Ends the current trial early (`keep`) so that the next release can be installed. That applies to a first
+ * install, and to a halted release that cannot be rolled back. If the next release has the plan `fast` or a
+ * paced plan, or is needed as a fix, it also applies once the current release's rollout is over.
  */
 function trialEvents(
   { about, live, completed, halted }: Decision,

@@ -1,4 +1,7 @@
-/** Transitions that the canary analysis or the rollout requests during a trial. */
+/**
+ * Carries out what the canary analysis asks for: keep the old version running for comparison, roll back
+ * without blaming the release yet, or quarantine the release. Each handler returns whether the event applied.
+ */
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
 import { mayRollBackByItself } from '../failure-blame.ts'
@@ -45,7 +48,10 @@ export function onReplaced(step: StepBuilder, release: ReleaseName): boolean {
   return mayLeaveForOtherCanary(step.state, release) && rollBackWithoutBlame(step, 'replaced')
 }
 
-/** A release that works is not worth a down migration, or a second rollback after one has failed. */
+/**
+ * Whether this node may roll back because another node has become the canary. The release has not failed, so
+ * the node stays if that needs a down migration, or if an earlier rollback has failed.
+ */
 export function mayLeaveForOtherCanary(state: CutoverState, release: ReleaseName): boolean {
   const { pointer, op, fault, lastFailedRollback } = state
   const isInstalled = pointer?.release === release && pointer.prev?.back === 'code'

@@ -1,17 +1,13 @@
 /**
- * Restarts the unchanged app on a baseline node, for plans with `sham-restart`. Like a placebo, the
- * restart gives both groups of nodes the same treatment apart from the release itself.
+ * Restarts the unchanged app on a baseline node (one that keeps the old version for comparison), for plans
+ * with `sham-restart`. Canaries and baseline nodes then both restart, so the effects of a restart are not
+ * blamed on the release. It takes the steps of an upgrade, but the installed release stays and nothing is
+ * quarantined.
  */
 import type { HandoverPlan, Op, CutoverState } from '../state.ts'
 import { opDefaults, isRestartOp, isBefore } from './operation.ts'
 import { beginTurn } from './pre-install-check.ts'
 import { otherSlot, type StepBuilder, rollbackDueMs } from '../step-builder.ts'
-
-/**
- * Baseline restarts. A rollout can ask baseline nodes to restart their old version while canary
- * nodes start the new one, so that the effects of restarting are not blamed on the release. The
- * edges are those of an upgrade, but the pointer keeps its release and nothing is quarantined.
- */
 
 /** Whether the app is healthy and no other operation prevents a restart. */
 export function mayRestart(state: CutoverState): boolean {
@@ -37,7 +33,7 @@ export function beginRestart(step: StepBuilder): boolean {
   return true
 }
 
-/** A restart does not wait for a turn. */
+/** Begins the handover at once, since a restart needs no further permission from the rollout. */
 export function onRestartPrepared(step: StepBuilder, op: Op, plan: HandoverPlan): void {
   const restartPlan = { restarts: true, transition: false, back: 'code' } as const
   step.edge('prepared', { ...op, ...plan, ...restartPlan, state: 'waiting', turn: 'no' })

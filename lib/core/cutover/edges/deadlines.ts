@@ -1,4 +1,8 @@
-/** Transitions triggered by time. */
+/**
+ * The timers of the upgrade state machine: `nextDeadlineMs` says when the next one expires, and `tick`
+ * handles it. The op is the upgrade attempt in progress, and is `stuck` if its rollback was impossible or has
+ * failed.
+ */
 import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { retriesDue, previousRetentionMs, firstFailureLine } from '../quarantine.ts'
 import type { Op, CutoverState } from '../state.ts'
@@ -106,7 +110,7 @@ function allowsRollback(op: Op | null): boolean {
   return op?.state !== 'cutover' && op?.state !== 'back' && (op === null || !isRestartOp(op))
 }
 
-/** The service gap's deadline, which is suspended while the pointer is being written. */
+/** When the app's downtime reaches its limit. The limit is suspended while the pointer file is written. */
 function gapEndMs({ op, gap }: CutoverState): number | null {
   return op === null || op.next !== null ? null : (gap?.endMs ?? null)
 }

@@ -1,7 +1,7 @@
 /**
- * The state machine's edges, with the numbers that the journal stores. Unused numbers: 5 and 23
- * (building is part of fetching), 19 (a restart after an exit is not journaled) and 37 (lifting a
- * quarantine has its own line type).
+ * The transitions (edges) of the upgrade state machine, with the numbers that the journal stores. Never reuse
+ * a number. Unused: 5 and 23 (building is part of fetching), 19 (a restart after an exit is not journaled)
+ * and 37 (lifting a quarantine has its own line type).
  */
 export const edgeNumbers = {
   recover: 0,

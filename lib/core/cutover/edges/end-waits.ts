@@ -1,6 +1,7 @@
 /**
- * A person's command ends the waits that the node has chosen after a failure. A held failure waits
- * for a cluster's quorum, and so goes on. `rollback-requests.ts` has the operator's rollback.
+ * After a failure, a node waits before it tries the release again, for example to observe the old version.
+ * These functions end such waits when a person asks for the release or aborts it. They do not end a pending
+ * failure, which awaits the other nodes of a cluster. `rollback-requests.ts` has the operator's rollback.
  */
 import { SECOND } from '../../base/units.ts'
 import type { ReleaseName } from '../../records/current-pointer.ts'
@@ -35,7 +36,7 @@ export function endWaitsFor(step: StepBuilder, release: ReleaseName): boolean {
   return limitOldStart(step, release) || isEnded || awaitsRetry || wasSpaced
 }
 
-/** Call it after each event, for a command that has arrived during a rollback. */
+/** Call it after each event. Applies a request that arrived during a rollback, once the rollback is over. */
 export function endRequestedWaits(step: StepBuilder): void {
   const { failedAttempt: attempt, op } = step.state
   if (attempt?.isRequested !== true) return
@@ -44,7 +45,7 @@ export function endRequestedWaits(step: StepBuilder): void {
   endWaitsFor(step, attempt.release)
 }
 
-/** The deadline is not journaled, since a new daemon starts the old version anew. */
+/** Gives a starting old version `lastStartMs`. Not journaled, since a new daemon starts that version anew. */
 function limitOldStart(step: StepBuilder, release: ReleaseName): boolean {
   const { op } = step.state
   if (op?.release !== release || op.deadline !== null || !awaitsOldStart(step.state)) return false
@@ -52,13 +53,13 @@ function limitOldStart(step: StepBuilder, release: ReleaseName): boolean {
   return true
 }
 
-/** The old version is not healthy in the time that a command has left it, so the release returns. */
+/** The old version has not become healthy within `lastStartMs`, so the node returns to the release. */
 export function onOldStartDeadline(step: StepBuilder, op: Op): void {
   endOldStart(step, op)
   endWaitsFor(step, op.release)
 }
 
-/** Ends the check of the old version, or the doubt about a second attempt. */
+/** Stops observing the old version, or stops requiring that a second attempt outlast the first. */
 function endDoubt(step: StepBuilder, release: ReleaseName): boolean {
   const { failedAttempt: attempt, op } = step.state
   if (attempt?.release !== release) return false
@@ -81,7 +82,9 @@ function endStuckWait(step: StepBuilder, op: Op): boolean {
   return true
 }
 
-/** Whether the node has returned to the release after its own rollback, so that an abort is news. */
+/**
+ * Whether the node is back on the release after a failed rollback, and has not yet handled an abort of it.
+ */
 export function awaitsAbort(state: CutoverState, release: ReleaseName): boolean {
   const { op } = state
   if (op?.release !== release || op.next !== null || op.reason === 'aborted') return false

@@ -1,3 +1,8 @@
+/**
+ * Keeps the app stopped while its release lacks an active era: a change of the app's protocol that all nodes
+ * make at an agreed point, like a hard fork.
+ */
+
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import { cancelRestart } from './baseline-restart.ts'
 import { ensureServing } from './handover.ts'

@@ -1,6 +1,7 @@
 /**
- * A release that converts its data one way has failed, and so has the old version. That is to be
- * expected and shows no outage. The node returns to the release, and blames it if it keeps failing.
+ * Handles the failure of a release that converts the app's data irreversibly at its start. The old version
+ * cannot read that data, so its failure after a rollback is expected and is no sign of an outage. The node
+ * returns to the release, and blames it if it keeps failing.
  */
 import { MINUTE } from '../../base/units.ts'
 import type { ReleaseName } from '../../records/current-pointer.ts'
@@ -13,7 +14,7 @@ import type { StepBuilder } from '../step-builder.ts'
 import { isWorking, versionHealth } from '../version-health.ts'
 import { isBackOnRelease, isBlamed, switchVersion, trackFailedRollback } from './failed-rollback.ts'
 
-/** A service that only restarts is back within this time. */
+/** The release is blamed only after failing this long, in which a restarting dependency would be back. */
 const restartsForMs = MINUTE
 /** The release and its predecessor. */
 const releasesKept = 2
@@ -22,7 +23,7 @@ export function onConversion(step: StepBuilder, release: ReleaseName): boolean {
   if (step.state.conversion === release) return false
   step.set({ conversion: release })
   const { op } = step.state
-  // A new daemon has recovered its op without knowing this.
+  // A restarted daemon has recovered the stuck upgrade before it learned of the conversion.
   if (op?.state === 'stuck' && op.release === release && failedRollbackOf(step.state) === null)
     trackFailedRollback(step, op)
   return true
@@ -67,8 +68,8 @@ export function blameConversion(step: StepBuilder, op: Op): void {
 }
 
 /**
- * Call it when the next release replaces a stuck op. A conversion that still fails counts as one
- * failure, by which the other nodes know that this node needs the fix first.
+ * Call it when the next release replaces a stuck upgrade. Reports a conversion that still fails as one
+ * failure, which tells the other nodes that this node needs the fix first.
  */
 export function reportOpenConversion(step: StepBuilder, op: Op): void {
   const { state } = step

@@ -1,8 +1,9 @@
 /**
- * After a rollback whose old version cannot start, the node returns to the version that ran. The
- * new version may have converted the data, for example. Both may also fail because of an outage, so
- * the node alternates between them until one is healthy. Where they can overlap, a version that
- * answers requests keeps its traffic meanwhile. The op stays `stuck`.
+ * Handles a rollback whose old version does not start: the node returns to the release that it was leaving.
+ * The release may have converted the data, or an outage may affect both, so the node alternates between the
+ * two until one is healthy. If they can run side by side, a version that answers requests keeps its traffic.
+ * The op (the upgrade attempt) stays `stuck` meanwhile. A "row" is a rule of the decision tables in
+ * `core/blame/`.
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
@@ -22,15 +23,15 @@ import { isRestartOp } from './operation.ts'
 import { restartLiveSlot } from './previous-version-test.ts'
 import { failedRollbackOf, neverLeftRelease, type FailedRollback } from '../failure-state.ts'
 
-/** A single exit may have a temporary cause, such as a lock that was not free yet. */
+/** The exits in a row that cause a switch. One exit may have a passing cause, such as a lock still taken. */
 const exitsMax = 3
-/** Between attempts to leave a healthy release, and between the switches of a cluster's member. */
+/** The delay between attempts to leave a healthy release, and between the switches of a node in a cluster. */
 export const switchBackoff = { leastMs: 30 * SECOND, mostMs: 30 * MINUTE }
-/** How long the version that the node has returned to must serve before anything follows. */
+/** How long the release must serve after the return, before its trial or its rollback is repeated. */
 const provenMs = MINUTE
 /**
- * How long a version that fails stays installed. The other one may work once an outage has ended.
- * Each restart of a member prolongs its cluster's outage.
+ * How long a failing version stays installed before the other is tried. A member of a cluster waits longer,
+ * since each of its restarts prolongs the cluster's outage.
  */
 const failingMs = { alone: MINUTE, member: 5 * MINUTE }
 /** Between attempts to roll back while the next release is staged. */
@@ -77,7 +78,7 @@ export function mayReturnTo(reason: Reason | null): boolean {
   return judgeReturn(reason, null).action === 'switch'
 }
 
-/** Logs the row that forbids a return, if one does. A release that has never run needs none. */
+/** Logs the rule that forbids a return to the release, if there is one. */
 export function followRefusedReturn(step: StepBuilder, op: Op): void {
   const row = judgeReturn(op.reason, null)
   if (row.action === 'keep') step.follow(row)
@@ -187,7 +188,8 @@ export function onStuckSlotEvent(step: StepBuilder, event: SlotEvent): boolean {
   if (event.tag !== 'exited' && event.tag !== 'start-failed') return false
   const row = judgeReturn(op.reason, { state, event, wasServing: isUrgent })
   followReturn(step, op, row)
-  // After an outage, the restarts are up to a minute apart, so two other exits must be enough.
+  // An exit that waits for a dependency resets the count. Outside a cluster it resets to 1, since restarts
+  // are up to a minute apart after an outage, and two further exits must be enough for a switch.
   const exits = row.action === 'keep' ? Number(group === null) : failed.exits + 1
   const dueMs = group === null ? Math.min(failed.dueMs, limitMs) : failed.dueMs
   updateFailedRollback(step, { hasFailed: true, exits, dueMs })
@@ -197,7 +199,10 @@ export function onStuckSlotEvent(step: StepBuilder, event: SlotEvent): boolean {
   return true
 }
 
-/** After a conversion the versions do not take turns, so the row about the release is what happens. */
+/**
+ * Logs the deciding rule. After a data conversion the versions do not alternate, so that is the rule which
+ * judges the release, not `row`.
+ */
 function followReturn(step: StepBuilder, op: Op, row: (typeof failedRollbackRows)[number]): void {
   const { state } = step
   const isForRelease =
@@ -214,7 +219,7 @@ export function onStuckOtherSlotEvent(step: StepBuilder, { slot, tag }: SlotEven
   step.route(slots[live]?.status === 'bad' ? live : null)
 }
 
-/** What follows for a process that keeps running, and when. An exit is handled as it happens. */
+/** The next action while the process keeps running, and its time: switch versions, or repeat the trial. */
 export function nextStuckStep(
   state: CutoverState
 ): { readonly action: 'switch' | 'trial'; readonly atMs: number } | null {
@@ -268,7 +273,9 @@ export function switchNow(step: StepBuilder): boolean {
   return true
 }
 
-/** Writes the pointer of the other version, if there is a ground for that. */
+/**
+ * Begins to install the other version by writing the pointer file, if the rules of `core/grounds/` allow it.
+ */
 export function switchVersion(step: StepBuilder, op: Op): void {
   const { release, gen, from, back } = op
   const ground = groundToSwitch(step.state, op, isFailing(versionHealth(step.state).status))
@@ -338,7 +345,7 @@ function groundToSwitch(state: CutoverState, op: Op, isAppDown = false): Ground 
     const isBarred = suspended.includes(op.release) || !mayReturnTo(op.reason)
     return findGround({ to: 'left', isBarred }).ground
   }
-  // The old version's generation lacks what has been written since the return.
+  // After a migration, the old version's data folder lacks what has been written since the return.
   const isBarred = op.gen !== op.from.gen || noRollbackTo.includes(op.from.release)
   const isForbidden = forbiddenTargets.includes(op.from.release)
   return findGround({ to: 'previous', isBarred, isForbidden, isAppDown }).ground

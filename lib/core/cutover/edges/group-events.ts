@@ -1,4 +1,8 @@
-/** Transitions that follow from the health of the other members. */
+/**
+ * Handles what the node learns from the other members of its cluster (its group): it stores their verdict,
+ * rolls back a trial whose failure was pending, brings a rollback forward, or sends traffic to an unready
+ * app.
+ */
 import { unreachable } from '../../base/assert.ts'
 import type { GroupEvent } from '../events.ts'
 import { otherSlot, rollbackDueMs, type StepBuilder } from '../step-builder.ts'

@@ -1,4 +1,8 @@
-/** Transitions of the handover, from starting the new process to writing the pointer. */
+/**
+ * The handover from the old version to the new one, up to the flip: the write of the pointer file that makes
+ * the new version the installed one. Each process has a slot, `a` or `b`. An `overlap` handover runs both at
+ * once. An `exclusive` one stops the old version first, which causes downtime (the service gap).
+ */
 import { assert } from '../../base/assert.ts'
 import type { Pointer } from '../../records/current-pointer.ts'
 import type { Event, SlotEvent } from '../events.ts'
@@ -89,8 +93,8 @@ function beginServiceGap(step: StepBuilder): void {
 }
 
 /**
- * Whether a working version may finish its long requests before the pause that is beginning. A
- * hotfix and the rollback of a bad release are urgent, and a cluster's permission to stop would age.
+ * Whether the old version may finish its long requests before the downtime begins. Not for a hotfix or the
+ * rollback of a bad release, which are urgent, nor in a cluster, whose permission to stop would expire.
  */
 export function mayAwaitRequests({ op, group }: CutoverState, isHotfix: boolean): boolean {
   if (op === null || group !== null) return false
@@ -98,7 +102,7 @@ export function mayAwaitRequests({ op, group }: CutoverState, isHotfix: boolean)
   return op.state === 'cutover' && op.reason === null && (isRestartOp(op) || !isHotfix)
 }
 
-/** Everybody is served during the wait for long requests, so `maxPause` counts from its end. */
+/** The app still serves while it finishes long requests, so `maxPause` counts from the end of that wait. */
 export function onPause(
   step: StepBuilder,
   { hasBegun }: Extract<Event, { tag: 'pause' }>

@@ -1,7 +1,8 @@
 /**
- * Handles a release that fails after its trial. Where possible, the node first tests the previous
- * version, so that an outage which affects both versions causes no rollback. The table of blame
- * says whether the test is needed, and what follows from its result.
+ * Handles a late failure: a crash loop or bad health of a release after its trial. Where possible, the node
+ * first tests the previous version, so that an outage which affects both causes no rollback. The rules
+ * ("rows") in `core/blame/` say whether to test, and what follows. A release is "completed" once its rollout
+ * is over.
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
@@ -43,7 +44,9 @@ import { awaitRecovery, commit } from './trial.ts'
 const badHealthMs = 30 * SECOND
 /** A crash loop is over once the app has been healthy for this long. */
 const recoveryMs = MINUTE
-/** After a completion every node tests in an outage, so the tests become rarer. */
+/**
+ * The delay after both versions have failed. It grows for a completed release, which every node would test.
+ */
 const retestMs = MINUTE
 const retestBackoff = { leastMs: 2 * MINUTE, mostMs: 30 * MINUTE }
 
@@ -80,7 +83,7 @@ export function trackLateFailure(step: StepBuilder, event: SlotEvent): void {
   } else if (isRetry) enterPhase(step, 'confirmed')
 }
 
-/** Call it after each event. Any event can change the row for which the node leaves the app alone. */
+/** Call it after each event. Logs the rule by which the node waits, whenever that rule changes. */
 export function followLateWait(step: StepBuilder): void {
   const row = waitingRow(step.state)
   if (row !== null && row !== step.state.lastDecision?.row) step.follow(row)
@@ -180,7 +183,10 @@ export function endTrialForTest(step: StepBuilder, event: SlotEvent): void {
   if (hasFailed && isTestable && whereItWorked(step.state, op.release) === 'here') commit(step)
 }
 
-/** Makes a completed release's failure after a boot a late one, which a late service cannot roll back. */
+/**
+ * Commits the trial of a completed release that fails just after a boot. The failure is then handled as a
+ * late one, so a dependency that is slow to start causes no rollback.
+ */
 function endTrialAfterBoot(step: StepBuilder): void {
   const { state, nowMs } = step
   const isInTrial = state.op?.state === 'trial' && !isRestartOp(state.op)
@@ -224,7 +230,7 @@ function testOrRollBack(step: StepBuilder, failure: LateFailure, target: Rollbac
 
 function rollBack(step: StepBuilder, failure: LateFailure, row: Decision): void {
   const { phase, reason, isCrashLoop: loops } = failure
-  // The release has become its cluster's fix during the test, so the table is asked anew.
+  // During the test, the release has become the fix for its cluster's outage, so the node decides again.
   if (!mayRollBackByItself(step.state)) {
     stopTest(step)
     return enterPhase(step, 'observing')
@@ -278,7 +284,7 @@ export function onProcessFinding(
   }
   const { reason } = finding
   noteFailureOutput(step, release, facts.loggedConnectionError === true)
-  // While the node switches versions, or handles a failure of the web process, those rows decide.
+  // During a switch of versions or a failure of the web process, the handling of that takes precedence.
   const isSettled = isSupervising(step.state) && lateFailureOf(step.state) === null
   if (op?.state !== 'trial' && !isSettled) return true
   const row = blameFailure(step.state, { tag: 'finding', finding, facts, nowMs: step.nowMs })

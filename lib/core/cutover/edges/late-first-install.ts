@@ -1,8 +1,7 @@
 /**
- * A first install that misses its start timeout has failed, and is reported so. Its process is left to
- * finish all the same: the node has no other version to offer, and a program that converts or checks
- * existing data would only begin again. It may also hang, so it is restarted in the end, and sooner if
- * it shows no sign of work. Both limits then double, so that a start of any length finishes at last.
+ * Handles a first install that misses its start timeout. It is reported as failed, but its process may go on:
+ * the node has no other version, and an app that converts or checks its data would only begin again. In case
+ * it hangs, it is restarted after a limit. The limits double each time, so a start of any length can finish.
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { DAY, HOUR, MINUTE } from '../../base/units.ts'
@@ -12,7 +11,10 @@ import type { CutoverState, Op, SlotName } from '../state.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { abortHandover, newSlot } from './handover.ts'
 
-/** Both count from the start timeout. Work restarts the first. */
+/**
+ * The process is restarted after `idleLimit` without a sign of work, and after `totalLimit` in any case. Both
+ * count from the start timeout.
+ */
 const idleLimit = { leastMs: 10 * MINUTE, mostMs: 6 * HOUR }
 const totalLimit = { leastMs: 30 * MINUTE, mostMs: 7 * DAY }
 
@@ -21,7 +23,9 @@ export function isLateFirstInstall(state: CutoverState): boolean {
   return isStartingFirst(state) && state.op.deadline !== null
 }
 
-/** A release that has failed here before does not interrupt it, or neither of the two would finish. */
+/**
+ * Whether `newest` interrupts the late start. Not if it has failed here too, or neither would ever finish.
+ */
 export function givesWayTo(state: CutoverState, newest: string | undefined): boolean {
   const hasFailed = state.quarantine.some(({ release }) => release === newest)
   return isLateFirstInstall(state) && newest !== undefined && !hasFailed
@@ -76,7 +80,7 @@ export function onFirstInstallEvent(step: StepBuilder, event: Event): boolean {
   return true
 }
 
-/** Waiting does not help with a fault of the host, such as a taken port, a failed connection or a wrong probe. */
+/** Whether the start timed out with no known cause. Waiting would not cure a taken port or a wrong probe. */
 function isSlowStart(event: Event, slot: SlotName): boolean {
   if (event.tag !== 'start-timeout' || event.slot !== slot) return false
   const hasCause =

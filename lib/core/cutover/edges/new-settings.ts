@@ -1,5 +1,6 @@
 /**
- * Applies the operator's changed settings: by a handover, or by retrying an app or an upgrade that has failed.
+ * Applies the operator's changed settings. A running app is restarted by a handover to the same release,
+ * which can be rolled back like an upgrade. An app or an upgrade that has failed is tried again.
  */
 import type { Event } from '../events.ts'
 import { pendingReason } from '../guard/member-failure.ts'

@@ -1,4 +1,7 @@
-/** Keeps two versions apart once the app turns out to have files of its own. */
+/**
+ * Switches from an overlapping handover to an exclusive one (the old version stops first) when the app turns
+ * out to write files of its own, which two versions must not write at once.
+ */
 import type { Event } from '../events.ts'
 import type { CutoverState } from '../state.ts'
 import type { StepBuilder } from '../step-builder.ts'

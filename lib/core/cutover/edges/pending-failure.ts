@@ -1,7 +1,8 @@
 /**
- * A member of a cluster fails its probe whenever the cluster has no quorum or no primary. Under
- * `maxUnavailable`, such a failure is therefore held: the process keeps running, and nothing is
- * reported, until the group's answers show whose fault it is. `guard/outage.ts` has that rule.
+ * Handles a failure during the trial, the period after a handover in which a failure causes a rollback. A
+ * member of a cluster also fails its probe whenever the cluster has no quorum or primary. So under
+ * `maxUnavailable` the failure is pending (`held` in the code): the process keeps running and nothing is
+ * reported, until the other members' answers show whose fault it is. `guard/outage.ts` has that rule.
  */
 import { blameFailure, isProcessFailure, signalOf, type FailureRow } from '../failure-blame.ts'
 import type { Reason } from '../failure-reasons.ts'
@@ -12,7 +13,7 @@ import type { StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { beginRollback } from './rollback.ts'
 
-/** Asks the table about a failure of the web process in its trial, and carries out the answer. */
+/** Looks up the rule in `core/blame/` for a failure of the web process, and carries it out. */
 export function failTrial(step: StepBuilder, reason: Reason): void {
   followInTrial(step, blameFailure(step.state, { tag: 'trial-failure', reason }), reason)
 }
@@ -25,7 +26,7 @@ export function followInTrial(step: StepBuilder, row: FailureRow, reason: Reason
   resetStartCount(step)
 }
 
-/** A reason that names its own cause needs no test of the old version, so no row is logged for it. */
+/** Rolls back. `row` is logged only for an exit or a failed probe: other reasons name their own cause. */
 function endTrial(step: StepBuilder, row: FailureRow, reason: Reason): void {
   beginRollback(step, 'rollBackOnFailure', reason, isProcessFailure(reason) ? row : undefined)
 }
@@ -38,7 +39,7 @@ export function resetStartCount(step: StepBuilder): void {
     step.edge('updateOp', { ...op, starts: 1 })
 }
 
-/** The row that ends the trial after a held failure. Null unless the group's answers allow that. */
+/** The rule that ends the trial after a pending failure. Null until the other members' answers allow that. */
 export function pendingTrialVerdict(state: CutoverState): FailureRow | null {
   if (pendingReason(state) === null) return null
   const hasCrashed =

@@ -1,4 +1,8 @@
-/** Transitions of the pre-install check before a handover: snapshot, test migration and shadow run. */
+/**
+ * The checks before a handover: the node copies the app's data (snapshot), migrates the copy, and starts the
+ * release on it without traffic (shadow run). They begin at the node's turn, when the rollout lets it
+ * upgrade. The `confirm` command asks the daemon whether the upgrade is still allowed ("the guards").
+ */
 import { HOUR, MINUTE } from '../../base/units.ts'
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
@@ -16,7 +20,7 @@ const blockedMs = HOUR
 /** Delays for a hook that asks to be retried. After the last, the host is blamed. */
 const hookRetriesMs = [MINUTE, 5 * MINUTE, 15 * MINUTE]
 
-/** The node's turn begins. The caller must enrol first, if required. */
+/** Begins the upgrade, or only a shadow run. If the plan requires enrolment, the caller must enrol first. */
 export function beginTurn(
   step: StepBuilder,
   event: Extract<Event, { tag: 'upgrade' | 'shadow' }>

@@ -1,6 +1,6 @@
 /**
- * Starts the previous version without traffic, to learn whether a late failure is the release's own
- * or an outage that affects both versions.
+ * Starts the previous version without traffic, to learn whether a release that fails after its trial is at
+ * fault, or an outage affects both versions. `LateFailure.phase` records how far the test has come.
  */
 import { findRow } from '../../blame/blame.ts'
 import { lateTestFailedRows } from '../../blame/other-rows.ts'
@@ -55,7 +55,7 @@ export function stopTest(step: StepBuilder): void {
   enterPhase(step, 'observing')
 }
 
-/** Frees the second slot for an upgrade whose turn has come. False if no test holds it. */
+/** Stops the test so that an upgrade that is due can start its process. False if no test was stopped. */
 export function yieldToUpgrade(step: StepBuilder): boolean {
   // An upgrade that never begins must not prevent every test.
   if (!isTesting(step.state) || lateFailureOf(step.state)?.hasYielded === true) return false

@@ -1,4 +1,8 @@
-/** Schedules, cancels and starts rollbacks requested by the fleet or the operator. */
+/**
+ * Schedules, cancels and starts rollbacks: after a halt or abort, at the operator's command, or when a
+ * release fails after its trial. `rollback.ts` carries them out. The op is the upgrade attempt in progress:
+ * `back` during a rollback, and `stuck` if the rollback was impossible or has failed.
+ */
 import type { Decision } from '../../blame/blame.ts'
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
@@ -144,7 +148,9 @@ export function rollBackCommitted(step: StepBuilder, reason: Reason, row?: Decis
   return true
 }
 
-/** Keeps the installed release, which resolves a stuck op or ends a healthy or held trial. */
+/**
+ * Keeps the installed release: resolves a stuck op, or ends a trial that is healthy or has a pending failure.
+ */
 export function keepInstalled(step: StepBuilder): boolean {
   const { op, pointer, live } = step.state
   if (isHealthyTrial(step.state) || pendingReason(step.state) !== null) {

@@ -1,4 +1,8 @@
-/** Transitions that carry out a rollback to the previous version. */
+/**
+ * Carries out a rollback: points `current` at the previous version, migrates the data down if needed, and
+ * moves the traffic to the old process, which may still be on standby. The op (the upgrade attempt) is in the
+ * state `back` meanwhile. It becomes `stuck` if there is no version to return to, or that version fails too.
+ */
 import { assert } from '../../base/assert.ts'
 import type { Decision } from '../../blame/blame.ts'
 import type { Pair, Pointer } from '../../records/current-pointer.ts'
@@ -31,9 +35,9 @@ import { isWorking } from '../version-health.ts'
 const unblamedMs = { bothFail: 10 * MINUTE, withoutTest: MINUTE }
 
 /**
- * Moves the op to `back`, or to `stuck` if there is no target. Signatures are not checked:
- * the previous version stays runnable after its signer is revoked. `row` has asked for the rollback.
- * Without a target the table is asked again with that fact, and its new answer is the one logged.
+ * Moves the op to `back`, or to `stuck` if there is no target. Signatures are not checked: the previous
+ * version stays runnable after its signer is revoked. `row` is the rule of `core/blame/` that asked for the
+ * rollback. It is logged only if there is a target; otherwise the rule for an impossible rollback is.
  */
 export function beginRollback(
   step: StepBuilder,
@@ -241,14 +245,14 @@ export function endOldStart(step: StepBuilder, op: Op): void {
   onOldVersionFailed(step, { tag: 'start-timeout', slot: otherSlot(outgoingSlot(step, op)) })
 }
 
-/** A stuck op has switched to an old version that had recovered beside the release. */
+/** Ends the rollback if a stuck op has switched to an old version that is already healthy. */
 export function finishIfRecovered(step: StepBuilder): void {
   const { op, slots, live } = step.state
   const slot = slots[live]
   if (slot?.status === 'healthy' && slot.release === op?.from?.release) finishRollback(step, live)
 }
 
-/** Asks the table again about a release that could not be rolled back, and still fails. */
+/** Decides again whether to blame a release that could not be rolled back and still fails. */
 export function onOutageDeadline(step: StepBuilder, op: Op): void {
   const { state } = step
   // A new daemon does not know whether the release had worked.

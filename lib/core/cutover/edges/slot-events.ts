@@ -16,7 +16,11 @@ import { otherSlot, type StepBuilder } from '../step-builder.ts'
 import { testInsteadOfRestart, trackLateFailure, endTrialForTest } from './late-failure.ts'
 import { onPreviousVersionEvent } from './previous-version-test.ts'
 
-/** Updates a slot from a process event and dispatches the event by the state of the current op. */
+/**
+ * Handles an event of an app process, such as an exit or a probe result. Updates its slot (`a` or `b`, one
+ * for each process), then passes the event to the handover, trial or rollback in progress. If there is none,
+ * it keeps the installed release running. The `live` slot is that of the installed release.
+ */
 export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent): boolean {
   const before = step.state.slots[name]
   if (before === null) return false

@@ -1,4 +1,7 @@
-/** Transitions that download and stage a release, and that abandon it before the pointer flips. */
+/**
+ * Stages a release: checks the disk space, then downloads, verifies, unpacks and prepares it. Also abandons
+ * the op (the upgrade attempt) if a command fails or the rollout halts before the release is installed.
+ */
 import { backoffMs } from '../../base/backoff.ts'
 import { HOUR, MINUTE } from '../../base/units.ts'
 import type { ReleaseName } from '../../records/current-pointer.ts'

@@ -1,7 +1,7 @@
 /**
- * After an exit or a failed probe, a rollback is also a test of the old version. The node observes
- * all processes of that version, and then asks the table of blame whether the release has failed or
- * gets another attempt. The fleet hears of no failure before that.
+ * Decides whether a release that exited or failed its probe is to blame. After the rollback, the node
+ * observes the old version: if that fails too, an outage is likely. The rules in `core/blame/` then either
+ * blame the release or grant another attempt. No failure is reported to the fleet before that.
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
@@ -36,16 +36,16 @@ import { versionHealth } from '../version-health.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
 import { installedFailureOf, lateFailureOf, oldVersionCheckOf } from '../failure-state.ts'
 
-/** A failing probe is reported only after `badFor`, which is 15 seconds by default. */
+/** How long the old version is observed. A failing probe shows only after `badFor`, 15 seconds by default. */
 const observationMs = { afterExit: 10 * SECOND, afterProbe: 20 * SECOND, most: 5 * MINUTE }
 /** A version must outlive the run that failed by this factor. */
 const runMargin = 1.25
 const secondAttemptMaxMs = 30 * MINUTE
-/** After a release command, the release may be the only version that can work. */
+/** The delay before a retry while the old version fails after a release command, which may have broken it. */
 const afterMigrationMs = MINUTE
-/** An app can also migrate at its start. But the release may be causing the outage, so it waits longer. */
+/** The same delay without a release command. It is longer, since the release may be causing the outage. */
 const outageBackoff = { leastMs: 10 * MINUTE, mostMs: 2 * HOUR }
-/** The machine must stay up far longer with the old version, since a bad power supply fails at random. */
+/** After machine crashes, the old version must run `margin` times as long, since hardware fails at random. */
 const machineTest = { leastMs: 2 * MINUTE, margin: 4 }
 
 /** Records how a release has failed, while its process is still known. */
@@ -190,7 +190,9 @@ export function suspicionDeadlineMs(state: CutoverState): number | null {
   return period.installedMs + Math.min(secondAttemptMaxMs, Math.ceil(runMargin * ageMs))
 }
 
-/** Ends the check of the old version, or the time in which a second attempt is in doubt. */
+/**
+ * Judges the failed attempt once the old version has been observed, or notes that a retry has outlasted it.
+ */
 export function onSuspicionDeadline(step: StepBuilder): void {
   const { failedAttempt: attempt, lastOp, op, healthPeriod } = step.state
   if (attempt === null) return
@@ -213,7 +215,7 @@ export function onSuspicionDeadline(step: StepBuilder): void {
       endSpacing(step, release)
       return allowRetry(step, { ...attempt, attempts })
     }
-    // Without a sign of an outage, the next attempt is in doubt until it has outlived this one.
+    // Without a sign of an outage, the next attempt counts as working only once it has outlasted this one.
     step.set({ failedAttempt: attempt })
     if (!attempt.followsBoot) step.line(firstFailureLine(release, reason))
     return
@@ -239,7 +241,9 @@ function judgeMachine(step: StepBuilder, release: string): ReturnType<typeof jud
   return judged
 }
 
-/** The failure whose cause is open, until a second attempt has outlived the first. */
+/**
+ * The failed attempt that is neither blamed on the release yet, nor cleared by a retry that lasted longer.
+ */
 export function openSuspicion(state: CutoverState): FailedAttempt | null {
   const { failedAttempt: attempt, pointer } = state
   if (attempt === null || isQuarantined(state, attempt.release)) return null
@@ -248,7 +252,7 @@ export function openSuspicion(state: CutoverState): FailedAttempt | null {
   return isOver || reason === 'baseline-bad' ? null : attempt
 }
 
-/** Lets the next attempt follow at once. Returns false if it could already. */
+/** Ends the minimum delay between two attempts. Returns false if it was already over. */
 export function endSpacing(step: StepBuilder, release: string): boolean {
   const { lastFailure: last } = step.state
   if (last?.release !== release || last.atMs === null) return false

@@ -1,4 +1,8 @@
-/** Transitions of the trial, in which the new version serves but is not yet committed. */
+/**
+ * The trial: after the handover the new version serves, but a failure still rolls it back. In the warm period
+ * the old process stays on standby and can take over at once. An observation period follows, and then the
+ * release is committed. The op is the upgrade attempt, and each of its two processes has a slot, `a` or `b`.
+ */
 import { backoffMs } from '../../base/backoff.ts'
 import { assert } from '../../base/assert.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
@@ -100,7 +104,10 @@ export function endWarmPeriod(step: StepBuilder, observedFromMs = step.nowMs): v
   step.end(otherSlot(newSlot(step, op)), true)
 }
 
-/** A standby that keeps the clients is stopped early. The trial keeps its length. */
+/**
+ * Notes whether clients have moved to the new version. If some move only when the standby stops, it is
+ * stopped early, and the trial keeps its length.
+ */
 export function onTraffic(step: StepBuilder, event: Extract<Event, { tag: 'traffic' }>): boolean {
   const { op, live, slots, fault } = step.state
   const slot = slots[event.live]

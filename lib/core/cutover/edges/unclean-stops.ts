@@ -1,7 +1,7 @@
 /**
- * A release can take its machine down, and so can a bad power supply. After three unclean stops in a
- * row, each soon after the app's start, the node therefore runs the old version alone. That is the
- * check of `suspected-failure.ts`, which the run record carries over each boot.
+ * Detects a release that crashes its machine. Faulty hardware looks the same, so after three unclean stops in
+ * a row, each soon after the app's start, the node rolls back to see whether the machine stays up with the
+ * old version. `suspected-failure.ts` judges that test, and the run record preserves it across reboots.
  */
 import { findRow } from '../../blame/blame.ts'
 import { machineRows } from '../../blame/machine-rows.ts'
@@ -58,7 +58,7 @@ export function testAfterChecks(step: StepBuilder, { release }: Op, last: RunRec
   checkOldVersion(step, machineAttempt(beginTest(step, { release, longestMs })))
 }
 
-/** Asks the table about the installed release, which recovery has left stopped for that. */
+/** Decides whether to roll back for the test. Recovery has left the installed release stopped until now. */
 export function onMachineTest(step: StepBuilder): boolean {
   const { uncleanStops: stops, isMachineTestDue, op, restartAt, pointer } = step.state
   if (!isMachineTestDue) return false
@@ -103,7 +103,7 @@ function canTestOldVersion(state: CutoverState): boolean {
   return isFree && pending === null && hasTarget && mayRollBackByItself(state)
 }
 
-/** Such a trial may never end by itself, so it must not delay a fix. */
+/** Whether the machine keeps crashing in a trial. That trial may never end, so a fix must not wait for it. */
 export function keepsGoingDownInTrial({ op, uncleanStops: stops }: CutoverState): boolean {
   return op?.state === 'trial' && stops?.release === op.release && stops.count >= uncleanStopsMax
 }

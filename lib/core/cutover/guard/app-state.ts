@@ -1,4 +1,7 @@
-/** Tells from the cutover state whether the app serves, and whether a step would stop it. */
+/**
+ * Tells from the upgrade's state whether the app serves, and whether a transition would stop it. In a cluster
+ * (a group), the node needs the other members' permission for such a stop.
+ */
 import { mainProcess } from '../../records/ota-json/process-names.ts'
 import { isSwitchingBack } from '../edges/failed-rollback.ts'
 import type { Event } from '../events.ts'

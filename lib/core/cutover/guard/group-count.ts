@@ -1,4 +1,7 @@
-/** How a group is counted, by the guard on a node and by the publisher's review and estimate. */
+/**
+ * Counts the members of a group: the nodes of a channel, or those with the same `groupBy` label, of which
+ * only a limited number may stop their app at once. Nodes and the publisher share these rules.
+ */
 import { fromText, toHex, type Bytes } from '../../base/bytes.ts'
 import { hash } from '../../trust/hash.ts'
 

@@ -1,4 +1,7 @@
-/** Judges a canary by the members of its group that were healthy before it. Times are steady. */
+/**
+ * Detects a canary that harms its cluster. It tracks how long other members (nodes) that were healthy before
+ * the upgrade have been failing or silent, and judges the canary by that. Times are on the monotonic clock.
+ */
 import { SECOND } from '../../base/units.ts'
 import type { GroupView, MemberHealth } from './group-view.ts'
 import { findRow } from '../../blame/blame.ts'

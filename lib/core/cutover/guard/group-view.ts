@@ -1,4 +1,4 @@
-/** What a member knows about the health of the other members of its group. */
+/** Turns the latest answers of the other members (nodes) of this node's cluster into the health of each. */
 import type { MemberState } from '../../records/frames/group.ts'
 import type { Inquiry } from './inquiry.ts'
 

@@ -1,7 +1,8 @@
 /**
- * How the members of a group ask each other before one stops its app. It needs no agreed time,
- * lease or stored lock, because a member that lets another one stop discards the answers that it
- * has collected itself. spec/clusters.md has the argument. Times are on the node's steady clock.
+ * Mutual exclusion for stopping an app in a cluster: a member (node) asks all others first, and an inquiry is
+ * its record of their answers. No shared clock, lease or lock is needed, because a member that lets another
+ * stop discards the answers that it has collected itself. See spec/clusters.md. Times are on the monotonic
+ * clock.
  */
 import type { MemberState, RequestPurpose, WorkState } from '../../records/frames/group.ts'
 import type { AppState } from './app-state.ts'
@@ -38,7 +39,9 @@ export function beginInquiry(purpose: RequestPurpose, nowMs: number): Inquiry {
   return { purpose, sinceMs: nowMs, asked: 0, cancelled: 0, answers: new Map() }
 }
 
-/** The answer to a probe promises nothing, so it cannot count for a stop. */
+/**
+ * A `probe` request only asks for health, so a change of purpose voids the earlier answers as permissions.
+ */
 export function withPurpose(inquiry: Inquiry, purpose: RequestPurpose): Inquiry {
   return inquiry.purpose === purpose ? inquiry : { ...inquiry, purpose, cancelled: inquiry.asked }
 }
@@ -81,7 +84,8 @@ export function answerRequest(
   if (request.purpose === 'probe')
     return { state: mayGoFirst && (isAsking || isPreparing) ? 'next' : state, inquiry }
   if (!isAsking) return { state, inquiry }
-  // If both gave way, they could cancel each other's requests for ever.
+  // If both want to stop, the lower key goes first. Otherwise they could cancel each other's requests for
+  // ever.
   if (key < request.key && mayGoFirst) return { state: 'next', inquiry }
   if (key < request.key && isGoingBack) return { state: 'restarting', inquiry }
   return { state, inquiry: { ...inquiry, cancelled: inquiry.asked } }

@@ -1,6 +1,7 @@
 /**
- * Decides from the group's answers whose fault a member's failure is, and which rule a stop obeys
- * during an outage. See spec/clusters.md. Times are on the node's steady clock.
+ * Tracks failures in a cluster (a group, whose nodes are its members) from the other members' answers.
+ * Decides whether this node's failure is its own or a shared outage, and how strictly a stop of its app is
+ * limited meanwhile. See spec/clusters.md. Times are on the monotonic clock.
  */
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { GroupVerdict } from '../state.ts'

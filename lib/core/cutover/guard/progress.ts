@@ -1,6 +1,8 @@
 /**
- * Tells from a member's `progress` readings whether it does its work. This only delays the stops of other
- * members, so it needs far less evidence than the canary analysis. Times are on the node's steady clock.
+ * Tells whether a cluster's member (node) does its work, from `progress` readings: app metrics that should
+ * keep rising, such as a block height. It learns the usual gap between rises, and calls a longer pause late
+ * or stalled. That only delays other members' stops, so little evidence is needed. Times are on the monotonic
+ * clock.
  */
 import { DAY, MINUTE, SECOND } from '../../base/units.ts'
 import type { WorkState } from '../../records/frames/group.ts'
@@ -16,7 +18,10 @@ export const progressTimes = {
   standstillMs: 5 * MINUTE
 } as const
 
-/** This share of the time is spent in gaps up to the usual one. A rare outage therefore does not lengthen it. */
+/**
+ * The usual gap is this quantile of the gaps, weighted by their length, so a rare outage does not lengthen
+ * it.
+ */
 const usualShare = 0.9
 /** A reading is late after this multiple of its usual gap. */
 const lateFactor = 1.5

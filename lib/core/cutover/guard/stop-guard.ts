@@ -1,4 +1,8 @@
-/** The one guard that decides whether the app may be stopped now. See spec/clusters.md. */
+/**
+ * Decides whether this node may stop its app now, so that too many members (nodes) of a cluster are never
+ * down at once. It counts the others' recent answers (the inquiry) against `maxUnavailable` or a default
+ * limit, and fits in the operator's hook. See spec/clusters.md.
+ */
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { WorkState } from '../../records/frames/group.ts'
 import type { AppState } from './app-state.ts'
@@ -126,7 +130,8 @@ function waitForLimit(facts: StopFacts, others: readonly string[], limit: number
   const states = [work, ...others.map(workOf)]
   const hasStopped = facts.isStandstill === true && !isAnyWorking(states)
   const idle = hasStopped ? [] : others.filter((key) => doesNoWork(workOf(key), work, states))
-  // Failing members may need this one's fix to recover. A mere pause is no proof, since the cluster may be idle.
+  // Failing members do not keep an idle node from stopping, since they may need its fix. A late reading alone
+  // is not enough for that, because the cluster may have nothing to do.
   const isUseless = work === 'stalled' ? hasStopped : work === 'late' && facts.isOutage === true
   const missing = others.filter((key) => {
     const answer = inquiry.answers.get(key)
@@ -170,7 +175,7 @@ function isCurrent({ inquiry, nowMs }: StopFacts, { to }: Answer): boolean {
   return to.number > inquiry.cancelled && nowMs < to.atMs + guardTimes.answerMs
 }
 
-/** One lost answer is no silence. */
+/** A member that has answered before gets twice the time, so that one lost answer does not make it silent. */
 function isSilent({ inquiry, nowMs }: StopFacts, key: string): boolean {
   const answer = inquiry.answers.get(key)
   return answer

@@ -1,4 +1,7 @@
-/** The words for what the guard waits for, shared by the node and the publisher's list of problems. */
+/**
+ * Texts that say why a node may not stop its app yet: it waits for other members of its cluster, or for the
+ * operator's hook. The node and the publisher's list of problems share them.
+ */
 
 /** As in a status report, where a later version may have added causes and states. */
 interface ReportedStopWait {
