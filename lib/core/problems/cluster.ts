@@ -1,4 +1,8 @@
-/** The problems of a node that takes turns with other members to stop its app. See docs/clusters.md. */
+/**
+ * Finds the problems of a node in a cluster (a group of members), each with a text and suggested commands: a
+ * lost quorum, stalled work, no peers, a canary that harms others, or a long wait to stop. See
+ * docs/clusters.md.
+ */
 import { leavesMajority } from '../cutover/guard/majority.ts'
 import { outageTimes } from '../cutover/guard/outage.ts'
 import { describeStopWait, isBusy } from '../cutover/guard/wait-text.ts'

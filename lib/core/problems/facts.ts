@@ -1,4 +1,8 @@
-/** What the list of problems is computed from. Ids are z32 strings. */
+/**
+ * The input of the list of problems that `status` and the dashboard show: what each node reports, and the
+ * state of each channel's releases, with predicates on both. A node's `target` is the release that it should
+ * run, and its `faults` are what it finds wrong with itself. Ids are z32 strings.
+ */
 import { SECOND } from '../base/units.ts'
 import { planRules } from '../evidence/modes.ts'
 import type { NodeFaults } from '../records/node-faults.ts'

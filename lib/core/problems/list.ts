@@ -1,6 +1,7 @@
 /**
- * The one list of current problems that every view shows, with one entry for each incident. It never
- * affects a decision.
+ * Builds the list of current problems that every view shows. It collects each node's problems, adds one for
+ * an outage (a failure that no release causes), merges equal problems of several nodes into one incident, and
+ * sorts the worst first. It also finds servers that no longer answer. The list never affects a decision.
  */
 import { listFirst } from '../base/format-text.ts'
 import { formatDuration, formatShare } from '../base/quantities.ts'

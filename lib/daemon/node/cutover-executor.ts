@@ -38,7 +38,10 @@ import { stopRequest } from '../../core/cutover/guard/stop-request.ts'
 import { overrideText } from '../../core/cutover/guard/wait-text.ts'
 import type { StopController } from './stop-guard/stop-controller.ts'
 
-/** How long an operator's command waits for the stop guard, and how often it asks. */
+/**
+ * An operator's command asks the stop guard (which limits how many nodes of a cluster stop at once) every
+ * `everyMs`. It fails after `turnMs` while other nodes go first, and after `totalMs` in any other wait.
+ */
 const commandWait = { totalMs: 8 * SECOND, turnMs: 45 * SECOND, everyMs: SECOND / 4 }
 const rollbackPostponementMs = SECOND
 
@@ -241,7 +244,10 @@ export class CutoverExecutor {
       this.lastCrash = { release: slot.release, atMs: this.#deps.ports.clock.steadyMs() }
   }
 
-  /** New settings, the analysis and a held trial repeat their events themselves. */
+  /**
+   * Arranges to repeat a refused stop. New settings, the analysis and a pending failure repeat theirs
+   * themselves.
+   */
   #postpone(event: Event, nowMs: number): void {
     const { scheduledRollback: due } = this.#state
     if (event.tag === 'confirmed') this.#refusedOp = event.op
@@ -311,7 +317,10 @@ export class CutoverExecutor {
     }
   }
 
-  /** A row that decides again and again, as at each exit in an outage, is logged once. */
+  /**
+   * Logs the rules of `core/blame/` that decided. A rule that repeats, as at each exit in an outage, is
+   * logged once.
+   */
   #logDecisions({ decisions }: Step): void {
     let last = this.#state.lastDecision
     for (const decision of decisions) {
@@ -350,7 +359,7 @@ export class CutoverExecutor {
         const needsReleaseCommand =
           !isInOutage && (await services.needsReleaseCommand?.(op, release)) === true
         const rules = this.#rulesOf(release)
-        // A jail can show nothing new about a release that has already served here.
+        // A shadow run can show nothing new about a release that has already served here.
         const isRetry = rules?.shadowsEarly === true && release in this.#persisted.attempts
         const skipsChecks = isRetry || isInOutage || rules?.isImmediate === true
         const facts = { mayPause, mustStopFirst, needsReleaseCommand, skipsChecks }

@@ -1,3 +1,8 @@
+/**
+ * Collects the input of `decide`, the pure function that says what this node should do in a rollout: its
+ * configuration, the state of its upgrade (`op`) and app, and what it knows of its peers.
+ */
+
 import type { Bytes } from '../../core/base/bytes.ts'
 import { isBefore, isRestartOp } from '../../core/cutover/edges/operation.ts'
 import { canShadowEarly } from '../../core/cutover/edges/pre-install-check.ts'
@@ -34,8 +39,8 @@ import {
 import type { PersistedState } from './persisted-state.ts'
 
 /**
- * While another instance answers the probes, their success says nothing about the release, so the node
- * reports none. Exits and the failures of other probes are still the app's own.
+ * If another instance of the app answers the probes, their success says nothing about this release, so the
+ * health is marked as undecided. Exits and failed probes still count.
  */
 export function withProbeDoubt(health: Health | null, parts?: readonly PartFault[]): Health | null {
   if (probeFault(parts) === undefined) return health

@@ -1,4 +1,6 @@
-/** Knows the format of the app's data, and whether a one-way conversion keeps the node from going back. */
+/**
+ * +A release converts the data if its start rewrites them in a format that the previous release cannot read.
+ */
 import { fromText, toText } from '../../core/base/bytes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
@@ -83,7 +85,7 @@ export class InstalledFormats {
     )
   }
 
-  /** Reads what the statements do not say, as those of older publishers. */
+  /** Reads the formats from each `ota.json`, since the release statements of older publishers lack them. */
   async #readFormats({ pointer }: CutoverState): Promise<void> {
     const releases = [pointer, pointer?.prev].flatMap((pair) => pair?.release ?? [])
     if (releases.every((release) => this.#read.has(release))) return
@@ -126,7 +128,9 @@ export class InstalledFormats {
     return { ...facts, ...(convertedBy && { convertedBy }) }
   }
 
-  /** Only a migration by Upswell begins a new generation, so its name is the last resort. */
+  /**
+   * If neither `ota.json` nor the statement is known, the name of the data folder (`gen`) gives the schema.
+   */
   #formatOf({ release, gen }: Pair): DataFormat {
     const known = this.#find(release)
     const format = this.#read.get(release) ?? (known && dataFormatOf(known.body))

@@ -1,4 +1,7 @@
-/** Serializers for the node state stored as journal notes. */
+/**
+ * Reads and writes the node's durable state as notes: JSON values under fixed keys in the journal. The keys
+ * are a stored format, so some differ from the names in the code.
+ */
 import * as json from '../../core/records/json-format.ts'
 import {
   causeFormat,

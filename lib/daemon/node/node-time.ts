@@ -1,3 +1,8 @@
+/**
+ * A node's wall clock. When the system clock jumps, every stored time is shifted by the jump between two
+ * tasks of the node's queue, so that waits keep their length. Also reports a clock that is wrong.
+ */
+
 import type { Code } from '../../core/base/error-codes.ts'
 import type { TimeMap } from '../../core/base/map-times.ts'
 import { BoundedClock, clockErrorMs, Timeline } from '../../net/replica/bounded-clock.ts'

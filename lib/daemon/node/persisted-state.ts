@@ -1,4 +1,7 @@
-/** The upgrade results that a node persists, and how each cutover step updates them. */
+/**
+ * +A step is one transition of the state machine that upgrades the app, and an edge is its journal line. The
+ * resume number tells the failures before a signers' `resume` from those after it.
+ */
 import { isRestartOp, isSettingsHandover } from '../../core/cutover/edges/operation.ts'
 import { quarantineKind, type Reason } from '../../core/cutover/failure-reasons.ts'
 import type { Report } from '../../core/cutover/commands.ts'
@@ -31,7 +34,7 @@ export interface PersistedState {
   readonly cores: readonly string[]
   /** Releases approved with `apply`. */
   readonly applied: readonly string[]
-  /** The installed and the incoming release, if they are taken while the group is down. */
+  /** The installed and the incoming release, if they were taken as fixes during an outage of the cluster. */
   readonly fixes: readonly string[]
   /** Results of the last finished pre-install check. */
   readonly checks: PreInstallRecord | null
@@ -41,7 +44,7 @@ export interface PersistedState {
   readonly migration: CutoverState['migration']
   /** The last baseline restart. */
   readonly restarted: RestartRecord | null
-  /** The last switch, whose ground `why` shows after the op has ended. */
+  /** The last switch of releases, and the rule (ground) that allowed it, for `ota-node why`. */
   readonly switched: { readonly release: string; readonly ground: string } | null
 }
 

@@ -10,9 +10,9 @@ import { slowIntervalMs } from '../../core/evidence/presence-store.ts'
 import { signEvidence } from '../../core/trust/sign.ts'
 import type { NodeDeps, NodeOptions } from './dependencies.ts'
 
-/** A rollout that is still open after this time probably waits for people, and can take days. */
+/** After a rollout has been open this long, it probably waits for people, so presence is sent less often. */
 const slowAfterMs = 4 * HOUR
-/** Peers keep a record for a day. */
+/** Outside a rollout the record is renewed this often, since peers keep it for a day. */
 const idleRenewalMs = 12 * HOUR
 
 interface Announcement extends Presence {

@@ -1,3 +1,8 @@
+/**
+ * Gets a release's files (its tree) onto this node: builds them from source, copies them from another node on
+ * this host, or downloads them. Also rebuilds each tree's core, the hypercore from which peers download it.
+ */
+
 import { equal } from '../../core/base/bytes.ts'
 import { isOtaError, OtaError, type Facts } from '../../core/base/errors.ts'
 import { SECOND } from '../../core/base/units.ts'
@@ -83,10 +88,7 @@ function mayDownload(result: GuardResult): boolean {
   return result.tag === 'withhold' && ['VOTE_NOT_MET', 'NOT_ENDORSED'].includes(result.code)
 }
 
-/**
- * Downloads, copies or builds release trees, and rebuilds their cores for seeding. A seeding
- * failure never fails an upgrade.
- */
+/** A failure to rebuild a core for seeding never fails an upgrade. */
 export class ReleaseFetcher {
   readonly #deps: ReleaseFetcherDeps
   readonly #stop = new AbortController()

@@ -1,3 +1,7 @@
+/**
+ * The last check that a release may still be installed, made before it is unpacked and before the handover.
+ */
+
 import type { Code } from '../../core/base/error-codes.ts'
 import {
   firstFailedCheck,

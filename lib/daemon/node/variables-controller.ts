@@ -1,4 +1,8 @@
-/** Gives the app its channel's variables: gathers the facts, decides, stores and reports. */
+/**
+ * Gives the app its channel's environment variables, which the signers publish as changes. One node tries a
+ * change first (the trial) and reports the result (its vote). This file gathers the facts for
+ * `decideVariables`, then stores the decision, applies the values and publishes the votes.
+ */
 import { equal, toHex } from '../../core/base/bytes.ts'
 import { memoize } from '../../core/base/memoize.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'

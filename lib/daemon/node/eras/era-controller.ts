@@ -1,3 +1,8 @@
+/**
+ * Runs eras on a node. An era is a change of the app's protocol that all nodes activate at an agreed time or
+ * counter value, like a hard fork. Each release lists the eras that it supports.
+ */
+
 import type { Code } from '../../../core/base/error-codes.ts'
 import { HOUR } from '../../../core/base/units.ts'
 import { isClockOff } from '../../../core/rollout/approval/authority-checks.ts'

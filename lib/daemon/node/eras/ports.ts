@@ -1,4 +1,7 @@
-/** Host operations needed to manage eras. */
+/**
+ * What the node needs from its host to manage eras: changes of the app's protocol that all nodes activate at
+ * an agreed point, like a hard fork.
+ */
 export interface EraPorts {
   /** The eras listed in a release's `ota.json`; null if its tree is not on disk. */
   readonly supportedBy: (release: string) => Promise<readonly string[] | null>

@@ -1,3 +1,8 @@
+/**
+ * Keeps an app from starting if its release does not support an active era: a change of the app's protocol
+ * that all nodes activate at an agreed point, like a hard fork.
+ */
+
 import { noBacking } from '../../../core/rollout/eras/lock-in.ts'
 import { stepEras } from '../../../core/rollout/eras/state-machine.ts'
 import { eraPlans } from '../../../core/rollout/eras/plans.ts'

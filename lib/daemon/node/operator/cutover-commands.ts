@@ -1,5 +1,6 @@
 /**
- * Operator commands that act on the cutover state machine. An event it ignores becomes an error.
+ * Carries out the operator's `rollback`, `apply` and related commands on the state machine that upgrades the
+ * app. Each checks its preconditions and sends an event. If the machine ignores that, the command throws.
  */
 import { OtaError } from '../../../core/base/errors.ts'
 import type { Bytes } from '../../../core/base/bytes.ts'
@@ -211,7 +212,7 @@ export async function applyRelease(
   return { release: name, waits }
 }
 
-/** A timer may approve or hasten whatever release is due, and must not restart a failed one each time. */
+/** Whether this `apply` may come from a cron job, which must not retry a failed release at every run. */
 function mayBeRoutine(
   { options, authorityInput }: NodeSnapshot,
   id: Bytes,
@@ -224,7 +225,10 @@ function mayBeRoutine(
   return now || skipWindow || needsApproval
 }
 
-/** Neither a failed rollback of the release nor a held trial of another one need ever end. */
+/**
+ * Ends what could delay `apply --now` for ever: a pending failure in a trial, or this release's failed
+ * rollback.
+ */
 async function endObstacle(
   executor: Executor,
   release: string,

@@ -1,3 +1,8 @@
+/**
+ * Validates and stores what the operator has set on this node: a hold (no upgrades), a pin (only one
+ * release), skipped releases, approvals and labels.
+ */
+
 import { OtaError, type Facts } from '../../../core/base/errors.ts'
 import { normalizeLine } from '../../../core/base/user-text.ts'
 import type { Labels } from '../../../core/rollout/plan/selector.ts'
@@ -56,8 +61,7 @@ export interface OperatorSettingsDeps {
 }
 
 /**
- * Stores the operator's holds, pins, skips, approvals and labels in the journal. These can block a
- * release but never permit one that the signers, the fleet or the guards refuse.
+ * These settings can block a release, but never permit one that the signers, the fleet or the guards refuse.
  */
 export class OperatorSettings {
   readonly #deps: OperatorSettingsDeps

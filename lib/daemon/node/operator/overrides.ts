@@ -1,3 +1,8 @@
+/**
+ * The operator's overrides on one node, and the policy that they give a rollout decision: a hold (no
+ * upgrades), a pin (only one release), skipped releases, the options of `apply`, and labels.
+ */
+
 import type { Bytes } from '../../../core/base/bytes.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'

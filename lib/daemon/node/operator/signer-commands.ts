@@ -1,4 +1,7 @@
-/** Lets each `resume` and `widen --all` end the waits that this node has chosen by itself, once. */
+/**
+ * After a failure, a node waits before it tries a release again. A `resume` or `widen --all` from the signers
+ * ends those waits. Each command is recorded as obeyed, so that it acts only once.
+ */
 import { cached, memoize } from '../../../core/base/memoize.ts'
 import { awaitsOldStart } from '../../../core/cutover/edges/rollback.ts'
 import { resumeNumber, widenedToAllMs } from '../../../core/trust/queries/release-permission.ts'

@@ -1,4 +1,7 @@
-/** Finds out whether `apply --now` really starts a release now. */
+/**
+ * Finds what still delays a release after `apply --now`: the disk, a rollback or trial, or the node's
+ * cluster.
+ */
 import type { Clock } from '../../../core/base/ports.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND } from '../../../core/base/units.ts'
@@ -9,7 +12,9 @@ import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps } from '../dependencies.ts'
 import type { StopController } from '../stop-guard/stop-controller.ts'
 
-/** Long enough for a member to count as silent. */
+/**
+ * How long to watch for the handover. In that time, a cluster member that does not answer counts as silent.
+ */
 const wait = { totalMs: 8 * SECOND, everyMs: SECOND / 4 }
 
 interface StartDelayDeps {

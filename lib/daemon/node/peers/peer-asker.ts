@@ -1,4 +1,8 @@
-/** Sends a canary's requests to other members, and collects their answers. */
+/**
+ * Sends a canary's signed requests to other members (invited nodes), and collects their encrypted answers. It
+ * asks them to run the `verify.peer` command against this node (they are then its testers), or to report
+ * trends: how their app's metrics have changed.
+ */
 import { alloc, fromHex, fromText, toHex } from '../../../core/base/bytes.ts'
 import { orNull } from '../../../core/base/errors.ts'
 import { sleep } from '../../../core/base/sleep.ts'
@@ -36,7 +40,7 @@ const lateAnswersMs = 6 * SECOND
 export const promptAnswersMs = transitMs + lateAnswersMs
 const answersWanted = 32
 const answersMax = 4 * answersWanted
-/** A larger network is flooded only by the nodes that upgrade before any measured pass. */
+/** Above this many members, only nodes that upgrade before any measured pass send a request to all peers. */
 const floodedMembersMax = 128
 /** Members that cannot reach this node are replaced by others, in up to so many rounds. */
 const selectionRounds = 3
@@ -99,7 +103,7 @@ export class PeerAsker {
     const startMs = clock.steadyMs()
     const isSlow = (): boolean => testers.length === 0 && clock.steadyMs() - startMs > slowFailureMs
     for (let left = isUrgent ? 1 : selectionRounds; left > 0;) {
-      // Each further round would wait as long, so they run at once.
+      // The tests are timing out, so the remaining rounds run at once.
       const rounds = isSlow() ? left : 1
       left -= rounds
       const asked = candidates.splice(0, rounds * testersMax)
@@ -108,7 +112,7 @@ export class PeerAsker {
       if (addressFailure !== null) return { passed: testers, failed: [], addressFailure }
       for (const key of failed) failures.add(key)
       testers.push(...passed)
-      // One tester can fail no release, so the others get another chance.
+      // A single tester is too few to fail a release, so those that failed are asked again.
       if (testers.length === 1) candidates.push(...asked.filter((key) => !passed.includes(key)))
     }
     const passed = testers.slice(0, testersMax)
@@ -179,7 +183,9 @@ export class PeerAsker {
     return floods ? Math.max(1, Math.floor(members / answersWanted)) : 0
   }
 
-  /** Answering first gains nothing, and each operator has a turn before any has a second. */
+  /**
+   * Shuffles, so that answering first gains nothing. One node of each operator comes before any second one.
+   */
   #inRandomOrder(keys: readonly string[]): string[] {
     const { port, pool } = this.#deps
     const shuffled = sampleItems(port.random, keys, keys.length)

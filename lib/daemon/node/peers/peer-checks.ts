@@ -1,4 +1,9 @@
-/** Connects a node's canary analysis to the other members, as a canary and as a tester. */
+/**
+ * Supplies the canary analysis with evidence from other members (invited nodes), and answers their requests.
+ * Testers are members that run the `verify.peer` command against this node. Readings are the app's metrics:
+ * their trend is their change since before the upgrade, and their progress the rises of one such as a block
+ * height.
+ */
 import { equal, toHex } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
@@ -182,7 +187,10 @@ export class PeerChecks {
     )
   }
 
-  /** Whether the first upgrade of a small plan must wait, because members are naming their progress. */
+  /**
+   * Whether the rollout's first upgrade waits while this node asks if its progress is in step with the
+   * others'.
+   */
   async checksTip(release: string, running: string): Promise<boolean> {
     const { store, pool } = this.#deps
     const policy = this.#admitted(release)?.policy
@@ -408,7 +416,9 @@ export class PeerChecks {
     return policy === undefined ? 0 : (spanWindows / 2) * analysisSettings(policy).windowMs
   }
 
-  /** A canary can thus cause tests only while the signers have published something newer. */
+  /**
+   * The running release, if it is older than `release`. So a canary can request tests only during a rollout.
+   */
   #oldRelease(release: string): string | null {
     const running = this.#deps.settledRelease()
     const [own, tried] = [this.#admitted(running), this.#admitted(release)]
@@ -426,7 +436,7 @@ export class PeerChecks {
     const isJudged = attempt?.release === release && hasPassed(attempt.analysis)
     return progressReply(declared, store.canary, {
       isControl: running !== release,
-      // A node that has accepted the release always names a time, so that it outweighs a single long one.
+      // A node that has passed reports at least a second, so that one slow start elsewhere is outweighed.
       startMs: isJudged ? Math.max(SECOND, slowestStartMs(attempt.analysis.declared)) : 0,
       nowMs: clock.wallMs()
     })

@@ -1,4 +1,4 @@
-/** What tests by peers need from the network and the host. */
+/** What a canary needs from the network and the host so that other nodes can test it with `verify.peer`. */
 import { alloc, concat, type Bytes } from '../../../core/base/bytes.ts'
 import type { Random } from '../../../core/base/ports.ts'
 import type { UnreadMetric } from '../../../core/rollout/analysis/checks/declared/checks.ts'
@@ -19,7 +19,7 @@ export interface PeerPort {
   readonly unread?: (release: string) => readonly UnreadMetric[]
 }
 
-/** Ties the box of an address to its request. */
+/** The nonce that encrypts the address under test, derived from the request's id. */
 export function addressNonce(id: Bytes): Bytes {
   return concat([id, alloc(8)])
 }

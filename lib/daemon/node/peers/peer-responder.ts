@@ -1,4 +1,7 @@
-/** Answers canaries: runs `verify.peer` against them, and says how this app's readings have changed. */
+/**
+ * Answers the requests of canaries (nodes that try a new release), within rate limits: runs the `verify.peer`
+ * command against a canary, or reports how this app's metrics (readings) have changed, for comparison.
+ */
 import { equal, toHex, toText, type Bytes } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
 import { networkRules } from '../../../core/evidence/modes.ts'

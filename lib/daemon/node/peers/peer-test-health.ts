@@ -1,6 +1,6 @@
 /**
- * Keeps track of why members cannot test this node. Usually NAT or a firewall keeps them out, which is
- * normal. A mistake in `verify.peer` is listed as a problem.
+ * Records why other nodes cannot run the `verify.peer` command against this one. Usually NAT or a firewall
+ * keeps them out (`unreached`), which is normal. A mistake in the command (`broken`) is listed as a problem.
  */
 import { fromHex } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
@@ -42,7 +42,9 @@ export class PeerTestHealth {
     return broken.command === 'run' ? failedPeerTestText : `verify.peer.address ${broken.cause}`
   }
 
-  /** Takes the tests of the running version before an upgrade. Without any result, nothing is known. */
+  /**
+   * Records the result of the search for testers before an upgrade, in which they test the running version.
+   */
   async onSelection({ running: release, signal }: Subject, selection: Selection): Promise<void> {
     const { passed, failed, addressFailure, isSlow = false } = selection
     const { record } = this.#deps.port.commands

@@ -1,4 +1,7 @@
-/** Converts between a node's record of its readings and the reply that other nodes get. */
+/**
+ * Encodes and decodes the reply in which a node tells a canary about its rising metrics (readings), such as a
+ * block height: how long ago each rose, and its position, which is its value modulo a power of ten.
+ */
 import { SECOND } from '../../../core/base/units.ts'
 import {
   progressKind,

@@ -1,4 +1,8 @@
-/** Keeps the latest answer of the operator's hooks, which is a fact for the stop guard. */
+/**
+ * Runs the operator's `hooks.idle` and `hooks.before` before the app is stopped, keeps their latest answer,
+ * and asks again while it is `busy`. A hook is "binding" if it decides even while the app fails. It can then
+ * time an upgrade, as at a block height, which is called a planned switch.
+ */
 import { noop } from '../../../core/base/noop.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
@@ -13,9 +17,9 @@ const times = {
   retryMs: MINUTE,
   /** The same while the app fails, when every second of the wait is downtime. */
   failingRetryMs: 5 * SECOND,
-  /** The machine may have new work by then. */
+  /** An agreement expires after this long, since the machine may have new work by then. */
   agreedMs: MINUTE,
-  /** After a planned switch, the fleet takes the nodes for withdrawn until their next reports. */
+  /** A planned switch stays reported this long after it began, until the node's next reports have arrived. */
   switchedMs: MINUTE,
   /** If nobody has asked again by then, the stop is no longer wanted. */
   forgetMs: 3 * MINUTE
@@ -65,7 +69,7 @@ export class BeforeHook {
   #isRunning = false
   #last: Answered | null = null
   #heldRelease: string | null = null
-  /** `dueMs`: when the hook first agreed to the release that it had held. */
+  /** `dueMs`: when the hook first agreed to the release that it had delayed. */
   #planned: { readonly release: string; readonly dueMs: number | null } | null = null
   #switched: { readonly release: string; readonly atMs: number } | null = null
   #busySinceMs: number | null = null
@@ -92,7 +96,7 @@ export class BeforeHook {
     return this.#heldRelease === release
   }
 
-  /** A switch that takes longer than an outage may last no longer counts as planned. */
+  /** The planned switch, if any. One that has been due for `lastingMs` no longer counts as planned. */
   get plannedSwitch(): NodeFaults['plannedSwitch'] {
     const switched = this.#switched
     if (switched !== null && this.#clock.steadyMs() < switched.atMs + times.switchedMs)
@@ -131,7 +135,7 @@ export class BeforeHook {
     if (answer === 'busy') return nowMs < startMs + this.#retryMs ? 'busy' : 'due'
     const isSame = asked.op === request.op && asked.reason === request.reason
     if (nowMs >= endMs + times.agreedMs || (answer === 'cancelled' && !isSame)) return 'due'
-    // One stop goes first, or two would keep replacing each other's answers.
+    // An answer about another stop makes this one wait, or the two would keep replacing each other's answers.
     return answer === 'agreed' && isSame ? 'agreed' : 'running'
   }
 
@@ -145,7 +149,9 @@ export class BeforeHook {
     return { forMs, isLasting: last.startMs > sinceMs || isStuck, isStuck }
   }
 
-  /** For an upgrade that has left its turn to others, and so does not request its stop. */
+  /**
+   * Repeats the question for an upgrade that has let other nodes go first, and so no longer requests a stop.
+   */
   askAgain(op: number | undefined, { isTurn }: { readonly isTurn: boolean }): void {
     const request = this.#last?.request
     if (request?.reason !== 'upgrade' || request.op !== op) return

@@ -1,4 +1,7 @@
-/** Watches, until this node has passed as a canary, the members that were healthy before it. */
+/**
+ * Keeps a canary from passing if it harms its cluster (group). Before the upgrade it notes which other
+ * members (nodes) are healthy, and afterwards it watches whether they fail, fall silent or stop doing work.
+ */
 import { fromHex, toHex } from '../../../core/base/bytes.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import {
@@ -34,7 +37,9 @@ const noteFormat = json.struct({
   excusesFailures: json.withDefault(json.boolean, false)
 })
 
-/** A window of the analysis may still hold errors from before a member's return. */
+/**
+ * A member still counts as missing this long after its return, since the analysis may still see its errors.
+ */
 const aftermathMs = 15 * SECOND
 
 interface CanaryWatchDeps {
@@ -44,7 +49,7 @@ interface CanaryWatchDeps {
   readonly events: Pick<EventPublisher, 'publish'>
   readonly state: () => CutoverState
   readonly watchGroup: () => GroupView | null
-  /** That of another member, or of this one for null. */
+  /** The work state of another member, or of this node for null. */
   readonly workOf: (key: string | null) => WorkState | null
   readonly isSettling: () => boolean
   /** Whether this node's own app fails, does no work or has lately crashed. */

@@ -1,4 +1,8 @@
-/** Sends this node's requests to its group, collects the answers, and answers the other members. */
+/**
+ * The messages with which the members (nodes) of a cluster, or group, agree who may stop its app. Sends this
+ * node's signed requests, collects the answers in an inquiry, and answers the other members. Answers also
+ * list the known members, so that none is overlooked.
+ */
 import { alloc, equal, fromHex, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import {

@@ -1,4 +1,7 @@
-/** What the stop guard needs from the network and the host. */
+/**
+ * What the stop guard needs from the network and the host. The guard limits how many members (nodes) of a
+ * cluster may stop their app at once.
+ */
 import type { Bytes } from '../../../core/base/bytes.ts'
 import type { Random } from '../../../core/base/ports.ts'
 import type { ProgressReading } from '../../../core/records/measurement.ts'

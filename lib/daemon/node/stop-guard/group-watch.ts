@@ -1,4 +1,7 @@
-/** Keeps asking the group for its health, for as long as someone renews the watch. */
+/**
+ * Polls the other members (nodes) of this node's cluster for their health. Polling ends after two rounds in
+ * which nobody has called `renew`.
+ */
 import { noop } from '../../../core/base/noop.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'

@@ -1,11 +1,14 @@
-/** Times how long the app has been healthy without a break. */
+/** +A node of a cluster counts as available to the others only once that has lasted long enough. */
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { appState } from '../../../core/cutover/guard/app-state.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import type { GroupPort, StopLimit } from './group-port.ts'
 
-/** A member that has just rejoined may pass its probe before it finds that it is behind. */
+/**
+ * A restarted app counts as available after this long, since it may pass its probe before it sees that it is
+ * behind.
+ */
 const settleMs = 30 * SECOND
 
 type Probes = Pick<GroupPort, 'hasFailedProbe' | 'passingForMs'>

@@ -1,4 +1,8 @@
-/** Watches the group while this member fails or has to undo a release, and acts on what it learns. */
+/**
+ * Polls the other members (nodes) of the cluster, or group, while this node's app fails or a rollback is due,
+ * to tell its own failure from a shared outage. Passes the verdict to the upgrade's state machine, and
+ * records which releases are installed as fixes for an outage, since those are not rolled back automatically.
+ */
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import {

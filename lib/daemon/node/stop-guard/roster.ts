@@ -1,6 +1,7 @@
 /**
- * The other members of the node's channel. The census forgets a member hours after it has failed,
- * so under `maxUnavailable` the node stores each one in `daemon/members.json` until it is revoked.
+ * The list of the other members (nodes) of this node's channel, and the group (cluster) of each. The census,
+ * the nodes' periodic reports, forgets a member hours after it has failed. Under `maxUnavailable` such a
+ * member must still count as unavailable, so each is stored in `daemon/members.json` until it is revoked.
  */
 import { fromHex, fromText, toHex, toText, type Bytes } from '../../../core/base/bytes.ts'
 import { attempt, isOtaError, orNull } from '../../../core/base/errors.ts'

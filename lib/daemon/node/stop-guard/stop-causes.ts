@@ -1,4 +1,7 @@
-/** Tells who wants a stop, since a person may do more in an outage than Upswell does by itself. */
+/**
+ * Classifies who wants to stop the app: the operator, the signers or Upswell itself. During an outage of a
+ * cluster, the rules allow a person's stop where they would refuse an automatic one.
+ */
 import type { Authority } from '../../../core/authority/authority.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { MINUTE } from '../../../core/base/units.ts'
@@ -11,7 +14,7 @@ import { channelReleases, type ReleaseFacts } from '../../../core/rollout/state/
 import { refusals } from '../../../core/trust/queries/release-permission.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 
-/** Covers a download and the checks before an install. Later, the group may be in another state. */
+/** `--force` lasts this long, which covers a download and the checks before an install. */
 const overrideMs = 15 * MINUTE
 
 interface StopCausesDeps {

@@ -1,6 +1,8 @@
 /**
- * Gives the stop guard its facts. Whoever wants to stop the app asks again until it may, and the
- * controller keeps asking the group for as long as that goes on.
+ * Keeps too many members (nodes) of a cluster, or group, from stopping their app at once. Before a planned
+ * stop, it asks the operator's hook and the other members, and gives the answers to `decideStop`. A refused
+ * caller repeats its request until it is permitted, and the group is polled for as long as that goes on. The
+ * limit is a release's `handover.maxUnavailable`, and the roster is the list of members.
  */
 import { fromHex, toHex } from '../../../core/base/bytes.ts'
 import { attempt, isOtaError } from '../../../core/base/errors.ts'
@@ -43,7 +45,7 @@ const times = {
   /** Between requests: at first, and once the wait is for a repair. */
   askMs: 2 * SECOND,
   slowAskMs: 4 * SECOND,
-  /** A wait for members that are down is no passing fault after this long. */
+  /** After waiting this long for members that are down, the node lets others go first. */
   lastingMs: 30 * SECOND,
   /** A member lists a problem after this time without any peer. */
   isolatedMs: 30 * SECOND,
@@ -358,8 +360,8 @@ export class StopController {
   }
 
   /**
-   * Finds out whether a turn could stop the app. A node that has found members down goes on after
-   * its turn has passed to another, so that its status keeps naming them.
+   * Asks the group, without reserving a stop, whether the app could stop now. A node that has found members
+   * down keeps asking after another node has taken its turn, so that its status keeps naming them.
    */
   probe({ isTurn }: { readonly isTurn: boolean }): void {
     if (this.#hook.busy !== null) return this.#hook.askAgain(this.#deps.state().op?.op, { isTurn })
@@ -389,7 +391,10 @@ export class StopController {
       .map(({ release }) => ({ tag: 'retry', release, isRepaired: true }))
   }
 
-  /** A node that began its turn and then waited for a repair would look silent to the others. */
+  /**
+   * What the group would make a stop wait for. Checked before the upgrade begins, since a node that began and
+   * then waited would look silent to the others.
+   */
   #turnBlock(): string | null {
     const cause = this.#causes.ofUpgrade(this.#deps.state())
     if (this.#limit === null || this.#ruleFor({ cause, limit: this.#limit }) === 'free') return null

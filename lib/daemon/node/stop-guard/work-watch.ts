@@ -1,6 +1,7 @@
 /**
- * Follows what this member's app really does, beyond its health check: whether its `progress` readings
- * rise, and whether it crashes together with other members. Each answer to the group says so.
+ * Tracks what the health check of a cluster's member (node) does not show: whether its `progress` readings,
+ * metrics such as a block height, keep rising, and whether its app crashes together with those of other
+ * members. The node includes this work state in each answer to its cluster (group).
  */
 import { toHex } from '../../../core/base/bytes.ts'
 import { DAY, MINUTE, SECOND } from '../../../core/base/units.ts'
@@ -40,7 +41,7 @@ const times = {
   listedMs: 7 * DAY
 }
 
-/** A journal note, so that a restart of the daemon neither makes a stalled member look keyless nor hides crashes. */
+/** The key of a journal note, so that a restart of the daemon forgets neither a stall nor shared crashes. */
 const noteKey = 'work'
 const noteFormat = json.struct({
   paces: json.record(json.struct({ pauseMs: json.number, spentMs: json.array(json.number) })),

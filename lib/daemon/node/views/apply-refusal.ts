@@ -1,4 +1,6 @@
-/** Says why `ota-node apply` refuses a release. The command and the hints that name it both ask here. */
+/**
+ * Says why `ota-node apply` refuses a release. Hints use this too, so that none suggests a refused command.
+ */
 import type { Code } from '../../../core/base/error-codes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { ConditionView, WhyView } from './views.ts'

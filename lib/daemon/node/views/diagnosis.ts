@@ -1,4 +1,7 @@
-/** Derives what a node can add to its faults: whether they are over, and whether a release is to blame. */
+/**
+ * Adds a diagnosis to the faults in a node's status: whether the app works again, and whether a release is to
+ * blame. "The analysis" is the canary analysis, which compares the new version's requests with the old one's.
+ */
 import { isBlamed } from '../../../core/cutover/edges/failed-rollback.ts'
 import { quarantineKind } from '../../../core/cutover/failure-reasons.ts'
 import { isQuarantined } from '../../../core/cutover/quarantine.ts'
@@ -45,7 +48,7 @@ function runsWell(state: CutoverState, { processes = [] }: NodeFaults): boolean 
   const { status, isServing } = versionHealth(state, slot)
   const { finding } = state.slots[slot] ?? {}
   if (!isServing || finding === undefined) return status === 'working'
-  // The cutover holds crashes against a process for minutes after the last one.
+  // A finding about crashes outlasts the last crash by minutes.
   if (finding.status === 'starting') return finding.isQuiet === true
   return processes.some((one) => one.name === finding.process && one.state === 'unstable')
 }

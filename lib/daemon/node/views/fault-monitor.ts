@@ -1,3 +1,9 @@
+/**
+ * Derives the faults in a node's status that need a memory: how long the app has been down, how long the node
+ * has lacked a completed release, and whether the old and the new version both fail ("shared"), as in an
+ * outage.
+ */
+
 import type { Clock } from '../../../core/base/ports.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { Authority } from '../../../core/authority/authority.ts'
@@ -39,16 +45,15 @@ interface FaultMonitorDeps {
 /** Durations are rounded down to this, so that a status does not change with every reading. */
 const stepMs = 5 * SECOND
 
-/** After a person's rollback, it takes a while to see whether the next version fails too. */
+/** A shared failure stays listed this long after it was last seen, since the next version may fail too. */
 const sharedAfterMs = MINUTE
 
-/** By then, a new daemon's analysis has compared the app again. */
+/**
+ * For this long after a daemon's start, a finding of the analysis may be a stored one, not yet measured
+ * again.
+ */
 const recomparedMs = 150 * SECOND
 
-/**
- * Times how long the node has been without a healthy app, and behind a completed release. It also remembers
- * what has failed before the present version or attempt.
- */
 export class FaultMonitor {
   readonly #deps: FaultMonitorDeps
   readonly #startedMs: number
@@ -230,7 +235,9 @@ export class FaultMonitor {
     return releases[first && second && compareToInstalled(first, second) > 0 ? 0 : 1]
   }
 
-  /** Up to this switch, the node did not lack the release that it leaves, nor any earlier one. */
+  /**
+   * Restarts the time for which the node counts as behind the release that it leaves, and any earlier one.
+   */
   #leave(release: string): void {
     const left = this.#bodyOf(release)
     for (const name of this.#completedMs.keys()) {

@@ -93,7 +93,7 @@ function decisionView(
   { state, analysis }: NodeSnapshot,
   release: string
 ): Pick<WhyView, 'decision'> {
-  // Its rows say what the node is doing, which is over once the release works again.
+  // The cutover's decision describes a failure in progress, so it is omitted once the release works again.
   const isOver = state.failure === null && state.pointer?.release === release
   const { lastDecision: last } = state
   const own = last?.release === release && !isOver ? last.row : undefined
@@ -218,7 +218,7 @@ function withQuarantineDetails(
   })
 }
 
-/** Explains a release blocked by a missing required check or by its downtime (edge 27). */
+/** Explains a release that is blocked by a missing required check or by its downtime. */
 function withBlockReason(
   { state: { op } }: NodeSnapshot,
   release: string,
