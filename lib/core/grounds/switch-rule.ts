@@ -1,7 +1,7 @@
 /**
- * The switch rule: a node starts another release only on a ground that `findGround` returns. Other
- * code proposes a release, orders the nodes and adds conditions, such as signatures and the
- * operator's settings. None of that can allow a switch.
+ * The one rule for when a node may start another release. A ground is a named reason that allows it, such as
+ * the node's turn in the rollout or a rollback. Other code proposes a release, orders the nodes and adds
+ * conditions such as signatures, but only `findGround` can allow the switch.
  */
 import { placesLeft, type Exposure } from './tally.ts'
 
@@ -34,7 +34,7 @@ export function describeGround(name: string): string {
 export interface WayBack {
   /** `left` is the release that a rollback has left. */
   readonly to: 'previous' | 'left'
-  /** It is below a floor, or cannot read the data any more. */
+  /** It is below the signers' minimum version (a floor), or cannot read the data any more. */
   readonly isBarred: boolean
   /** It must not run at all, for example because an era forbids it. */
   readonly isForbidden?: boolean
@@ -116,13 +116,13 @@ export function findGround(next: WayBack | Install): Ruling {
   if (rollout === 'open' && group === 'needs-repair') return allow('repair')
   // Another attempt exposes no further node, and its result may lift a block.
   if (node === 'tried' && awaits === null) return allow('second-attempt')
-  // However long those members are silent, the release may be the cause.
+  // Canaries that have not passed count however long they are silent, since the release may be the cause.
   const exposure = node === 'member' ? next.exposure() : null
   const places = exposure === null ? Infinity : placesLeft(exposure)
   if (places <= 0) return refuse('exposure')
   if (rollout === 'blocked' || (rollout === 'needs-result' && awaits !== null))
     return refuse('rollout')
-  // Two replacements that began at the same moment would not count each other.
+  // For the last place, the node first announces itself, or two nodes could take it at the same moment.
   if (places === 1 && !next.hasClaimedPlace()) return refuse('claim')
   if (rollout === 'needs-result') return allow('evidence')
   if (node === 'follower') return allow('follower')

@@ -1,10 +1,8 @@
 /**
- * The tally counts what a release's canaries have found, in the same way for every plan.
- *
- * A rollout goes in steps: a stage, or the nodes of a queue that upgrade at a time. Two numbers keep
- * an unproven release from spreading. A step is over only once its quota of canaries has passed.
- * Until then, the release reaches that step and one replacement, however long they are silent.
- * `findProof` reads the passes, and `findGround` the exposure.
+ * Counts the results of a release's canaries, and sets the limits that keep an unproven release from
+ * spreading. A rollout goes in steps: a stage, or the nodes of a queue that upgrade together. A step is over
+ * once its quota of canaries has passed. Until then only that step and one replacement may run the release
+ * (the exposure), however long they are silent. `findProof` reads the passes, and `findGround` the exposure.
  */
 import { cached } from '../base/memoize.ts'
 import {
@@ -23,7 +21,7 @@ export interface Tally {
   readonly canaries: Nodes
   readonly active: Nodes
   readonly passed: Nodes
-  /** Of `passed`, those that speak for the members that have yet to upgrade. */
+  /** Of `passed`, those whose result counts as evidence for the members that have yet to upgrade. */
   readonly vouching: Nodes
   /** Of `passed`, those that were measured, or have lasted until the success checkpoint. */
   readonly succeeded: Nodes
@@ -62,17 +60,15 @@ export function failedAttempts(nodes: Nodes): number {
   return nodes.reduce((sum, { result }) => sum + result.failures, 0)
 }
 
-// The quota.
-
-/** A queue waits for each member. Of the programs that are rarely online, half may never return. */
+/**
+ * The quota by kind of plan. `place` is for programs that are rarely online, of which half may never return.
+ */
 const quotaPercent = { queue: 100, stage: 90, half: 90, place: 50 } as const
 
 /** How many of the nodes that a step expects must have their results before it is over. */
 export function quotaOf({ turnBy }: Pick<PlanRules, 'turnBy'>, expected: number): number {
   return Math.ceil((expected * quotaPercent[turnBy]) / 100)
 }
-
-// The limit on exposure.
 
 /** The members that have started the release and not passed it, and the size of their step. */
 export interface Exposure {
@@ -111,8 +107,6 @@ export function firstUnpassedStage(
   const size = members.filter((node) => node.stage <= first).length
   return { members, stageSize: stage <= first ? Infinity : size }
 }
-
-// The limit on failures.
 
 /**
  * Whether more of the `upgraded` nodes failed than chance explains. If one in a hundred fails for

@@ -1,4 +1,8 @@
-/** Lists one node's problems, and finds those of its app, its processes and its machine. */
+/**
+ * Turns one node's status report into problems, each with a text and suggested commands (remedies). Those of
+ * its app, processes and machine are found here, and the others in `release.ts` and `cluster.ts`. The
+ * `subject` is the node together with the facts of its channel.
+ */
 import { formatDuration, formatShare } from '../base/quantities.ts'
 import { DAY, HOUR, MINUTE } from '../base/units.ts'
 import { describeReason } from '../records/describe-reason.ts'
@@ -59,7 +63,9 @@ import {
 /** A first install is a problem after this time. It may have to download a large release, and to wait for a migration. */
 const installGraceMs = 15 * MINUTE
 
-/** A node is listed once for what its users get, for why it lacks a release, and for its variables. */
+/**
+ * Lists at most one problem for what users get, one for a missing or failed release, and one for variables.
+ */
 export function nodeProblems(subject: Subject): readonly Problem[] {
   const { key, name } = subject.node
   const service = mayBeElecting(subject.node) ? null : (noApp(subject) ?? risenErrors(subject))
@@ -254,7 +260,7 @@ function checkProblem(subject: Subject): NodeProblem | null {
   return { kind: 'check', release, text, remedies: [showFailure(subject), ...tryIt] }
 }
 
-/** A queued release would wait for the rollout anyway, so a migration is no problem until it has taken this long. */
+/** A release command that keeps a later release waiting is listed as a problem after this time. */
 const longCommandMs = MINUTE
 
 const outageSigns = new Map([
@@ -321,7 +327,7 @@ function partsFault(subject: Subject): NodeProblem | null {
   return { kind: 'parts', text: parts.map(describePart).join('; ') + retried, remedies }
 }
 
-/** Whether the node holds back its app for this fault. */
+/** Whether the node keeps its app stopped because a data folder is unusable. */
 function lacksData({ part }: PartFault): boolean {
   return part === 'persist' || part === 'state'
 }

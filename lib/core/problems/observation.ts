@@ -1,6 +1,8 @@
 /**
- * What a node observes of its own app: a rise in failed requests, processes that fail, and since when.
- * The node reports the result, from which its problems are listed.
+ * Detects a rise in a node's failed requests, by comparing the latest ones with its past hour, and follows
+ * the rise until it ends. Also tracks whether two versions have failed in a row, as in an outage. `observe`
+ * sums that up for the node's status. A window is the requests of one measuring period. None of this causes a
+ * rollback.
  */
 import { HOUR, MINUTE, PPM, SECOND } from '../base/units.ts'
 import { isOldFailureExpected } from '../cutover/edges/failed-conversion.ts'
@@ -117,7 +119,9 @@ export interface ErrorWatch {
 
 export const emptyErrorWatch: ErrorWatch = { windows: [], past: [], usual: emptySample, rise: null }
 
-/** The latest requests are those of a minute, or of a longer time on a quiet node. */
+/**
+ * The latest requests span at least `minMs`, and up to `maxMs` on a node that needs longer for `minRequests`.
+ */
 const recent = { minMs: MINUTE, maxMs: 15 * MINUTE, minRequests: 30 }
 /** Below these shares of the latest requests, no rise is reported. */
 const minShare = { failed: minRise.share, unanswered: 0.05 }
@@ -277,7 +281,7 @@ export const noRiseDetails: RiseDetails = {
   left: null
 }
 
-/** A rise has ended once it would have failed this many requests. Chance does that once in a thousand times. */
+/** A rise has ended after so many successes that this many failures were to be expected at its rate. */
 const missedFailures = endLimits.evidence
 /** A route counts as affected with this many failures, at this multiple of its usual share. */
 const affected = { count: 3, factor: 2 }
@@ -285,7 +289,9 @@ const affected = { count: 3, factor: 2 }
 const shortPollMs = 12 * SECOND
 /** An app works even if this share of its requests fails. */
 const toleratedShare = 0.02
-/** The last requests of a poll are taken to be spread no more thinly than one in this many. */
+/**
+ * The last success is dated this many requests before the poll's end, assuming that they were evenly spread.
+ */
 const spreadRequests = 20
 
 /** Call it with each window of `watchErrors`, and the watch before and after that window. */

@@ -1,4 +1,7 @@
-/** What the outlook of a rollout is computed from, and what a rollout that needs no person waits for. */
+/**
+ * Works out what an open rollout is waiting for, and words it, for its outlook: the sentence that says
+ * whether it goes on by itself or needs a person. Also times how long unexplained failures have delayed it.
+ */
 import { MINUTE } from '../base/units.ts'
 import { isBusy } from '../cutover/guard/wait-text.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
@@ -39,7 +42,7 @@ export interface OutlookFacts {
   /** The channel's nodes whose reports are current. */
   readonly nodes: readonly OutlookNode[]
   readonly problems: readonly Problem[]
-  /** The nodes' hooks hold it until a planned moment, such as a block height. */
+  /** The nodes' hooks delay it until a planned moment, such as a block height. */
   readonly isPlanned: boolean
   /** Another release has its number. */
   readonly hasRival?: boolean
@@ -68,7 +71,7 @@ export function awaitsOperator({ state, reason, faults }: NodeFacts): boolean {
   return state === 'held' && reason?.code !== 'age'
 }
 
-/** The nodes whose turn it is, or whose results are awaited, if each lacks the release and awaits its operator. */
+/** The nodes that the rollout waits for next, if each lacks the release and needs its operator to act. */
 export function heldCanaries({ view, nodes, release }: OutlookFacts): readonly OutlookNode[] {
   if (view.next?.kind !== 'nodes' || ['connect', 'recover'].includes(view.next.action)) return []
   const { keys, count } = view.next.nodes
@@ -134,7 +137,7 @@ interface Course {
   readonly forMs?: number
 }
 
-/** The problems tell of failures, and a second attempt is the plan's next step. */
+/** Waits that are not quoted, since the list of problems or the plan's next step already covers them. */
 const toldElsewhere = new Set<Wait['kind']>(['failed', 'retry', 'signers'])
 
 const waitFor = (cause: WaitCause, text: string, forMs = 0): Course => ({ cause, text, forMs })
@@ -299,7 +302,7 @@ interface Rollout {
 
 const noTimes: UnresolvedTimes = { failureMs: 0, questionMs: 0 }
 
-/** The times are sums, because each new attempt interrupts a finding. */
+/** Adds up how long failures and questions have been unresolved, across the attempts that interrupt them. */
 export class UnresolvedFindings {
   #rollout = ''
   #sums = noTimes

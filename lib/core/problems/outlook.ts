@@ -1,6 +1,7 @@
 /**
- * The outlook, with which every view of a rollout begins: it goes on by itself, waits for something of
- * unknown length, or needs a person. No decision of a node depends on it.
+ * Computes a rollout's outlook, the sentence with which every view of it begins: it goes on by itself, waits
+ * for something of unknown length, or needs a person. A "need" is the reason for the last case, with the
+ * commands (remedies) that help. No decision of a node depends on the outlook.
  */
 import { MINUTE, SECOND } from '../base/units.ts'
 import { isBusy } from '../cutover/guard/wait-text.ts'
@@ -79,7 +80,7 @@ function blamingNodes({ nodes, release }: OutlookFacts): readonly NodeFacts[] {
   return nodes.filter((node) => node.target === release && blamesTarget(node))
 }
 
-/** A node may have gone off since its report, or withhold its status. */
+/** A failed release. No node may be known by name, since one can be off or withhold its status. */
 function failed(facts: OutlookFacts, ...remedies: readonly Remedy[]): Need {
   const names = listNames(blamingNodes(facts), facts.nodes)
   const results = waitOfKind(facts.view.waits, 'bad-results', 'over-limit', 'worse-than-baseline')
@@ -140,7 +141,7 @@ function suspension(facts: OutlookFacts): Need {
   return need('trust', text, remedy('to renew it', { kind: 'renew-trust' }))
 }
 
-/** In an open network anyone can forge a failure, so it stops nothing for good. */
+/** In an open network anyone can forge a failure, so it only blocks the rollout until the signers decide. */
 function openFailures(facts: OutlookFacts): Need {
   const signers = waitOfKind(facts.view.waits, 'signers')
   if (signers === undefined || signers.isRetried) return null

@@ -1,4 +1,8 @@
-/** The problems that a node has with a release: it measures worse, has failed, or is missing. */
+/**
+ * Finds the problems that one node (the `subject`) has with a release: the release measures worse, has
+ * failed, or is not installed. Each has a text and suggested commands (remedies). A finding is what the
+ * node's canary analysis has seen against a release, and a reading is a metric of the app.
+ */
 import { describeReason } from '../records/describe-reason.ts'
 import { isFailedTest } from '../records/status-reason.ts'
 import { analysisCodes } from '../records/status-report.ts'
@@ -85,7 +89,10 @@ export function servingProblem(subject: Subject): NodeProblem | null {
   return isWaived ? null : { ...problem, kind: 'resources' }
 }
 
-/** A test of the old version is a problem of its own, until it has ended without an answer. */
+/**
+ * A metric that is worse since the upgrade. While the node tests the old version, `regression` lists it
+ * instead.
+ */
 function worseReading(subject: Subject, found: string): NodeProblem | null {
   const { node, channel } = subject
   const { release, step } = node.faults?.turn ?? {}

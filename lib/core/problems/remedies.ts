@@ -1,4 +1,7 @@
-/** Chooses the commands that help with a problem, and which of them is recommended. */
+/**
+ * Chooses the commands (remedies) that are suggested for a node's problem, and their order: the first is the
+ * recommended one. Also judges whether only the old version fails, in which case finishing the rollout helps.
+ */
 import { SECOND } from '../base/units.ts'
 import {
   awaitsAttempt,
@@ -107,7 +110,9 @@ export function accept(channel: ChannelFacts, release: string): Remedy {
   return remedy('to accept that', nextWiden(release, channel.rollout?.stage ?? 0, stages))
 }
 
-/** For a node whose app fails: the command that undoes the change which that has followed, if one does. */
+/**
+ * The command that undoes the change after which the app began to fail: of variables, or else of the version.
+ */
 export function undoChange(subject: Subject): readonly Remedy[] {
   return undoVariables(subject) ?? replaceVersion(subject)
 }

@@ -49,7 +49,10 @@ const recyclingRunMs: ReadonlyMap<string, number> = new Map([
   [recycleExit, shortRunMs],
   ['124', 20 * SECOND]
 ])
-/** For each unusual crash, the process must then run at least this long. */
+/**
+ * After unusual crashes, a process stays `suspect` until it has run at least this long for each, up to the
+ * maximum.
+ */
 const suspectMs = 30 * SECOND
 const suspectMaxMs = 5 * MINUTE
 

@@ -1,4 +1,9 @@
-/** Keeps the crashes of the installed version beside those of the version that it replaced. */
+/**
+ * Keeps the crashes of the installed version's processes beside those of the version that it replaced, so
+ * that their rates can be compared. `followVersion` starts a new record at each upgrade, restart or rollback.
+ * The op is the upgrade attempt, and its trial the period after the handover in which a failure causes a
+ * rollback.
+ */
 import { isRestartOp } from '../cutover/edges/operation.ts'
 import type { CutoverState } from '../cutover/state.ts'
 import * as json from '../records/json-format.ts'

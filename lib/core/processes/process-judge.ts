@@ -1,3 +1,9 @@
+/**
+ * Judges whether the installed version's processes crash more than the previous version's did, or fail their
+ * probes. The worst result (a finding) goes to the upgrade's state machine, which may roll back, and the
+ * troubles go to `status`. A process's predecessor is the old version's process that it replaces.
+ */
+
 import { HOUR, MINUTE, SECOND } from '../base/units.ts'
 import type { Event } from '../cutover/events.ts'
 import type { CutoverState, ProcessFinding } from '../cutover/state.ts'
@@ -25,11 +31,14 @@ import {
 /** Stands for the exit of a process that was killed because the machine had no memory left. */
 export const starvedExit = 'starved'
 
-/** As long as the canary analysis watches a release. */
+/** A new version's crashes are compared with the old one's for this long, as in the canary analysis. */
 const watchMs = HOUR
 /** A process that had to wait for its predecessor is observed for up to this much longer. */
 const makeUpMaxMs = 15 * SECOND
-/** The cutover itself detects a loop of the main process with shorter runs. */
+/**
+ * The main process is judged here only if it ran this long before its crash. The cutover detects faster
+ * loops.
+ */
 const slowLoopMs = 20 * SECOND
 
 export interface Exit {

@@ -1,4 +1,8 @@
-/** Decides when a scheduled process runs, and what is wrong with its runs. Times are wall times. */
+/**
+ * Decides when a cron-like process runs, and records runs that were missed, skipped, lost or failed. One
+ * elected server, the holder, starts the runs. All share a record, in which `handled` is the due time of the
+ * last run dealt with and `open` that of an unfinished one, both in minutes of wall time.
+ */
 import { MINUTE } from '../base/units.ts'
 import { nextDueMs, type Schedule } from '../records/ota-json/schedule.ts'
 import { shortName, type RunRecord } from '../records/process-status.ts'
@@ -7,7 +11,9 @@ import { shortName, type RunRecord } from '../records/process-status.ts'
 const lateMs = 15 * MINUTE
 /** A record that is further ahead comes from a wrong clock, and would suppress runs. */
 const skewMs = 5 * MINUTE
-/** With more, a frequent job would pause for long after a clock that was ahead is set back. */
+/**
+ * How many started runs are remembered. More would pause a frequent job for long after the clock is set back.
+ */
 const startsKept = 8
 
 /** This server's latest run of the process. */

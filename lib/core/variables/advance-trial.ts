@@ -1,4 +1,8 @@
-/** Moves a trial of new values through its phases, and votes with its result. */
+/**
+ * Advances a node's trial of changed environment variables. If the app fails with the new values, the node
+ * returns to the previous ones: if those work, the change is at fault, and otherwise an outage is likely. The
+ * result is published as a vote, from which the fleet's verdict on the change follows.
+ */
 import { MINUTE, SECOND } from '../base/units.ts'
 import { judgeAttempt, nextAttempt, type OldVersionTest } from '../blame/attempts.ts'
 import type { Step, VariablesInput, VariablesState, Vote } from './state.ts'
@@ -15,13 +19,16 @@ import { applyChanges, haveSameValues, type VariableSet } from './values.ts'
 import { isFinal, isVotingOver } from './verdict.ts'
 
 const testTimes = {
-  /** The previous values must work for longer than the default `badFor`. */
+  /** The previous values count as working after this long, which exceeds the default `badFor`. */
   worksMs: 20 * SECOND,
-  /** The crashes of a worker with the new values count against it for a moment longer. */
+  /** For this long after the return, a failing worker is still put down to the new values. */
   aftermathMs: 10 * SECOND,
-  /** For a result. An idle worker is watched for as long as the analysis needs. */
+  /** The test of the previous values is unclear after this long without a result, unless a worker is idle. */
   resultMs: 2 * MINUTE,
-  /** For the end of an outage. With the second attempt, that is within the ten minutes of `--wait`. */
+  /**
+   * How long the node waits for an outage to end. With a second attempt, that fits the ten minutes of
+   * `--wait`.
+   */
   outageMs: 5 * MINUTE
 }
 
@@ -64,7 +71,9 @@ function enterPhase({ app, nowMs }: VariablesInput, trial: Trial, phase: Trial['
   return { ...trial, ...beginWatch(app), phase, sinceMs: nowMs }
 }
 
-/** Watches the previous values after a failure, and carries out what the table of blame answers. */
+/**
+ * Watches the previous values after a failure. The rules in `core/blame/` then say: fail, wait or try again.
+ */
 function testPrevious(
   input: VariablesInput,
   state: VariablesState,

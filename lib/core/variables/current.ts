@@ -1,4 +1,7 @@
-/** What a publisher, which reads no values, knows of a channel's variables. */
+/**
+ * Tells a publisher, which cannot read the values, which changes of a channel's environment variables are in
+ * force. A change's verdict is stated by a signer, or else is the majority of the nodes that have tried it.
+ */
 import { compareText } from '../base/bytes.ts'
 import type { ChangeTrials } from '../evidence/change-trials.ts'
 import { changeRefBytes, type EarlierChange } from '../records/authority/variables.ts'
@@ -46,7 +49,9 @@ export function currentNames(changes: readonly JudgedChange[]): ReadonlyMap<stri
   return new Map([...names].toSorted(([a], [b]) => compareText(a, b)))
 }
 
-/** A failure ends the trials at once, while a success may still be outvoted. */
+/**
+ * The verdict that a signer may state: a failure at once, and a pass only when it can no longer be outvoted.
+ */
 export function verdictToState({ verdict, isFinal }: JudgedChange): Verdict | null {
   return verdict === 'failed' || isFinal ? verdict : null
 }

@@ -1,7 +1,8 @@
 /**
- * Decides which variables a node's app gets. One server tries a change first, and the others follow
- * its verdict. Until that is final, all leave the change again if half of those that tried it have
- * failed. See spec/variables.md.
+ * Decides which environment variables a node's app gets. The signers publish changes. One server tries a
+ * change first (a trial) and votes, and the others follow that verdict. Until it is final, all undo the
+ * change if half of those that tried it have failed. A change without a verdict is "open". See
+ * spec/variables.md.
  */
 import { backoffMs } from '../base/backoff.ts'
 import { nextAttempt, noAttempts } from '../blame/attempts.ts'
@@ -20,17 +21,17 @@ import {
 } from './verdict.ts'
 
 const delays = {
-  /** Lets the change reach the other servers. */
+  /** The wait before trying a change that was just signed, so that it reaches the other servers. */
   freshMs: 3 * SECOND,
-  /** Lets a verdict arrive that peers may have had for long. */
+  /** The wait before trying an older change, since peers may already have its verdict. */
   syncMs: 45 * SECOND,
   /** The same for a server that has no app, while no other has one either. */
   emptySyncMs: 10 * SECOND,
-  /** For each server that comes earlier and has not begun. */
+  /** Added for each server that is ahead of this one in the change's order. */
   turnMs: 10 * SECOND,
-  /** For a server whose result would say less than that of another. */
+  /** Added if this server's result would say little, as during a rollout or if it overrides the change. */
   unsuitedMs: 40 * SECOND,
-  /** For half of the servers that follow, so that not all hand over at once. */
+  /** Half of the servers apply a passed change this much later, so that not all restart at once. */
   secondHalfMs: 15 * SECOND
 }
 /** A server repeats that it is trying a change, and others wait while they hear that. */
@@ -88,7 +89,9 @@ export function decideVariables(facts: VariablesInput, before: VariablesState): 
   }
 }
 
-/** The keys of a lapsed change may be gone from the key record, but the node has its values. */
+/**
+ * A change has lapsed if its signers were removed. It may no longer decrypt, so the stored values are used.
+ */
 function withValues(change: ChangeFacts, { approved }: VariablesState): readonly ChangeFacts[] {
   if (!change.isLapsed || change.values !== null) return [change]
   if (!approved.changes.includes(change.ref)) return []
@@ -346,7 +349,7 @@ function isOwnTurn(input: VariablesInput, state: VariablesState, change: ChangeF
   const seenMs = state.seenMs[change.ref] ?? nowMs
   const limitMs = seenMs + trying.oneServerMs
   const tries = triesElsewhere(change).toSorted((a, b) => Math.abs(nowMs - a) - Math.abs(nowMs - b))
-  // One server could claim to be trying for ever, so after the limit it takes two to hold the others.
+  // One server could claim to be trying for ever, so after the limit it takes two to make the others wait.
   const passedOver = nowMs < limitMs ? [] : tries.splice(0, 1)
   // If the server that was trying has gone, the others take their turns from then on.
   const freeMs = Math.max(
@@ -375,7 +378,9 @@ function affectsApp({ own }: VariablesInput, from: VariableSet, to: VariableSet)
   )
 }
 
-/** Each attempt interrupts an app that cannot overlap, so they get rarer while the app works. */
+/**
+ * Why these values, which failed here, are not tried again yet. Retries get rarer while the app is healthy.
+ */
 function refusalOf(
   { nowMs, app }: VariablesInput,
   { rejected }: VariablesState,

@@ -1,4 +1,7 @@
-/** The input and the state of the decision about a node's variables. */
+/**
+ * The input and state of `decideVariables`, which decides the environment variables of a node's app. Signers
+ * publish changes, a server tries one (a trial) and votes, and the votes give its verdict: passed or failed.
+ */
 import type { Trial as TrialResult } from '../records/evidence/types.ts'
 import type { AppFacts, Trial } from './trial.ts'
 import { noVariables, type OpenedChange, type VariableSet } from './values.ts'

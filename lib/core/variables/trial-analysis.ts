@@ -1,4 +1,7 @@
-/** Compares an app that has new values with its own recent past, by the canary analysis. */
+/**
+ * Judges changed environment variables by traffic: runs the canary analysis, with shorter times, to compare
+ * the app under the new values with its own recent past.
+ */
 import { MINUTE, SECOND } from '../base/units.ts'
 import { hasPassed, type Analysis } from '../rollout/analysis/analysis.ts'
 import { samplesOf, surveyOf, type History } from '../rollout/analysis/baseline.ts'
@@ -68,7 +71,7 @@ export function trialSettings(release: AnalysisSettings): AnalysisSettings {
   }
 }
 
-/** New values may fail where the app already does, unless it fails so much that wrong ones would not show. */
+/** Compares with the app's present errors, unless those are so frequent that wrong values would not show. */
 function baselineOf(history: History, release: string): Sample {
   const { usual, present } = surveyOf(history, release)
   return present.errors >= maxErrorShare * present.requests ? usual : present

@@ -1,4 +1,7 @@
-/** Judges new values by how the app fares with them on this server. */
+/**
+ * The state of a trial, in which one server runs its app with changed environment variables, and the checks
+ * that end it: an exit, bad health or worse traffic fails it, and `watchMs` of health lets it pass.
+ */
 import { SECOND } from '../base/units.ts'
 import type { Trial as TrialResult } from '../records/evidence/types.ts'
 import type { PreviousOutcome, TrialOutcome } from './trial-analysis.ts'
@@ -7,7 +10,7 @@ import type { Attempts } from '../blame/attempts.ts'
 import { findRow } from '../blame/blame.ts'
 import { variablesRows } from '../blame/other-rows.ts'
 
-/** Twice the default `badFor`. */
+/** The app must stay healthy this long with the new values. It is twice the default `badFor`. */
 const watchMs = 30 * SECOND
 
 export interface AppFacts {
@@ -75,7 +78,7 @@ export function beginWatch({ exitMs }: AppFacts): Watch {
   return { healthyMs: null, exitMs, exits: 0 }
 }
 
-/** Asks the table of blame about a process that fails with the values on trial. */
+/** Looks up the rule in `core/blame/` for a process that fails with the values on trial. */
 function blameVariables(
   { brokenWorker }: Trial,
   { health, worker }: AppFacts

@@ -1,4 +1,7 @@
-/** Stops serving the assets of a release that the signers took back, once no node runs it. */
+/**
+ * Stops serving the static files (assets) of an aborted or rolled-back release, once no node runs it. Until
+ * then, pages from that release may still request them.
+ */
 import { inBackground } from '../../core/base/resource.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { networkRules } from '../../core/evidence/modes.ts'

@@ -9,7 +9,7 @@ import type { ShownFailure } from './failure-details.ts'
 
 type Sources = Pick<Deployer, 'traffic' | 'folders'>
 
-/** Checks with the same cause are one entry. A reading is a check if it has `bad`, or the plan names it. */
+/** Checks with the same cause are one entry. A metric is a check if it has `bad`, or the plan names it. */
 export function checksFault(
   { traffic, folders }: Sources,
   trustState: TrustState,

@@ -1,3 +1,5 @@
+/** Finds out for the node's status whether its home folder is full or cannot be written. */
+
 import { join } from 'node:path'
 import { alloc } from '../../core/base/bytes.ts'
 import { attempt, isOtaError, orNull } from '../../core/base/errors.ts'

@@ -1,4 +1,7 @@
-/** Tells a node of the others' release commands, so that those of a new fleet run one at a time. */
+/**
+ * Orders the release commands (such as database migrations) of a new fleet, so that they run one at a time.
+ * Each node publishes its command's phase in its status, and reads the others' to see who goes first.
+ */
 import { compare, equal, type Bytes } from '../../core/base/bytes.ts'
 import { isWithdrawn, type Reporter } from '../../core/evidence/reports/reporter.ts'
 import type { OtherCommands } from '../../core/blame/release-command-rows.ts'

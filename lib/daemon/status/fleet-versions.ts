@@ -1,4 +1,4 @@
-/** Builds the census summary for `ota-node versions`. */
+/** Builds the output of `ota-node versions` from the census, the nodes' periodic reports of what they run. */
 import { toHex } from '../../core/base/bytes.ts'
 import type { FleetSummary, FleetGroup, Share } from '../../core/evidence/census/fleet-summary.ts'
 import { censusPlatforms } from '../../core/rollout/reporting/census.ts'

@@ -1,3 +1,8 @@
+/**
+ * Says for a node's status whether it counts as a member. An invite has numbered slots, and each node that
+ * joins claims one. A slot that two nodes claim is `doubled`.
+ */
+
 import { equal } from '../../core/base/bytes.ts'
 import type { Pool } from '../../core/evidence/pool.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'

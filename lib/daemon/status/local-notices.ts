@@ -1,4 +1,7 @@
-/** What only a node's own `status` shows: a mistake in its configuration, and a recent kill. */
+/**
+ * Two notices that only a node's own `status` shows: a mistake in its configuration, and an app process that
+ * recently had to be killed because it did not stop in time.
+ */
 import { DAY } from '../../core/base/units.ts'
 import { remedy, type Problem } from '../../core/problems/problem.ts'
 import { formatTime } from '../../host/system/date-time.ts'

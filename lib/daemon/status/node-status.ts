@@ -1,4 +1,7 @@
-/** The response to `GET /status` on the control socket, and what commands read from it. */
+/**
+ * The JSON that the daemon returns for `GET /status` on its control socket, and predicates on it for
+ * commands.
+ */
 import type { Outlook, Problem } from '../../core/problems/problem.ts'
 import type { Measurements } from '../../core/records/measurement.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
@@ -12,7 +15,6 @@ import type { ConfigMistake } from './local-notices.ts'
 import type { BehindView } from './newer-release.ts'
 import type { SelfUpdateView } from './self-update-view.ts'
 
-/** The response to `GET /status` on the control socket. */
 export interface NodeStatus extends StatusView {
   /** This node's current problems, worst first. Older daemons omit it. */
   readonly problems?: readonly Problem[]
@@ -20,7 +22,7 @@ export interface NodeStatus extends StatusView {
   readonly outlook?: Outlook
   /** The releases that this status mentions, and that `ota-node apply` would refuse. Older daemons omit it. */
   readonly refusedReleases?: readonly string[]
-  /** Set while another member's hook holds the release of `rollout` for a planned switch. */
+  /** Set while another member's hook delays the release of `rollout` for a planned switch. */
   readonly isSwitchPlanned?: true
   /** Set in a public or open network, whose operators have no keys. */
   readonly isPublic?: true

@@ -1,4 +1,7 @@
-/** The outlook for `ota-node status`, from the node's own evidence and the reports of the other members. */
+/**
+ * Computes for `ota-node status` whether the rollout goes on by itself or needs a person (its outlook), from
+ * this node's own state and the status reports of the other members.
+ */
 import { releaseFacts } from '../../core/problems/facts.ts'
 import { listProblems } from '../../core/problems/list.ts'
 import type { OutlookNode } from '../../core/problems/outlook-waits.ts'

@@ -1,3 +1,9 @@
+/**
+ * Builds the status report that a node gossips to its peers, from which `ota-publish` shows the fleet: one
+ * state with a reason, and measurements. Also answers the signers' requests for the node's failures,
+ * encrypted for them. The operator's policy limits both.
+ */
+
 import { hostname } from 'node:os'
 import { orNull } from '../../core/base/errors.ts'
 import type { Closable } from '../../core/base/resource.ts'
@@ -135,7 +141,7 @@ function isSharing({ authority, config }: DaemonContext): boolean {
   return trust !== undefined && sharesFailures(config.policy, trust)
 }
 
-/** Members and signers may learn a route where signers may read the node's failures, which name it too. */
+/** Shares the names of failing routes only in a private network whose node also shares its failures. */
 function withSharedRoutes(
   context: DaemonContext,
   mask: Deployer['mask'],

@@ -1,4 +1,7 @@
-/** The app's `responsibility`, as the node's status reports it. */
+/**
+ * Samples the app's `responsibility` (how critical it is now, from 0 to 100) for the node's status, and
+ * limits how often the reported value changes. Nodes use it to order their upgrades.
+ */
 import { noop } from '../../core/base/noop.ts'
 import type { Clock } from '../../core/base/ports.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'

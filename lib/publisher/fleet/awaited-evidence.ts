@@ -1,4 +1,8 @@
-/** Says which evidence a rollout is waiting for, from what its nodes report about their pace. */
+/**
+ * Words what a rollout's canaries still need for a result, such as more requests or time, from the `pace` in
+ * their status. Also collects their facts for estimating the end of the current step: a stage, or one node's
+ * turn.
+ */
 import { formatDuration } from '../../core/base/quantities.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { AwaitedEvidence, AwaitedKind, RisePace } from '../../core/records/node-pace.ts'

@@ -1,3 +1,5 @@
+/** Asks a node over gossip for its recent failures, and decrypts the answer, which only signers can read. */
+
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import type { Clock } from '../../core/base/ports.ts'

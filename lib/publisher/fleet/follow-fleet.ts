@@ -1,4 +1,8 @@
-/** Keeps an observer's own evaluation of a rollout in step with the nodes'. */
+/**
+ * The publisher evaluates a rollout with the nodes' own `decide`, as an observer, but may have joined late.
+ * These functions move its record of the rollout (a run) to the release and stage that the nodes' reports
+ * show.
+ */
 import { networkRules } from '../../core/evidence/modes.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { hasNoRollout, type FleetKnowledge } from '../../core/rollout/outcome/sources.ts'

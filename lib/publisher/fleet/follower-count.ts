@@ -1,4 +1,6 @@
-/** Counts a channel's followers for the review of a release. */
+/**
+ * Counts a channel's followers (nodes without an invite) for the summary that a signer sees before signing.
+ */
 import type { FollowerCount } from '../members/known-followers.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import { followerScale, runningFollowers } from './followers.ts'

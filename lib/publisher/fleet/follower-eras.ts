@@ -1,4 +1,7 @@
-/** Counts the followers whose release lacks an era. They are in no census, and cannot block a date. */
+/**
+ * Counts the followers (nodes without an invite) whose release does not support an era, a protocol change
+ * that all nodes activate together. They cannot block its activation, and their app stops at it.
+ */
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import { followerScale, runningFollowers } from './followers.ts'
 import type { NodeList, NodeRow } from './types.ts'

@@ -1,4 +1,7 @@
-/** Sums up a public network's followers. There may be thousands, and their reports decide nothing. */
+/**
+ * Sums up a public network's followers for status views: nodes without an invite, which upgrade after the
+ * members. There may be thousands, so the list can be a sample, and their reports decide nothing.
+ */
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
 import { followerSpreadOf } from '../../core/records/authority/policy-extensions.ts'

@@ -1,4 +1,7 @@
-/** Counts the programs with the library that lack a requirement of a release. */
+/**
+ * Counts the installations that cannot take a release because they lack one of its requirements. Only
+ * programs that embed the Upswell library are counted.
+ */
 import { pluralize } from '../../core/base/format-text.ts'
 import { followerScale } from './followers.ts'
 import { asLastReported, sampleScale } from './rollout-state.ts'

@@ -1,4 +1,8 @@
-/** Joins status reports, memberships, the census and this home's memory into one row per node. */
+/**
+ * Builds the rows of `ota-publish nodes`, one for each node. A row comes from the node's status report, or
+ * else from what this publisher remembers of it, or else from the census (the nodes' hourly records). Also
+ * sums up rows: how many nodes serve, and their error rates and latencies.
+ */
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import { HOUR } from '../../core/base/units.ts'
@@ -188,7 +192,8 @@ function departureOf(
   if (report.kind !== 'daemon') return null
   if (report.hasStopped === true) return 'stopped'
   const presence = pool.presence?.get(toHex(key))
-  // A daemon leaves the rollouts also when it fails, so only older ones are taken at that word.
+  // A daemon also announces `left` when it fails, so that counts only for older ones, which lack
+  // `hasStopped`.
   if (presence?.state === 'left' && report.hasStopped === undefined) return 'stopped'
   // A node's last status spreads more slowly than its presence record.
   if (presence?.state === 'left' && nowMs - presence.heardMs < graceMs) return null

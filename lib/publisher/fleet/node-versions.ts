@@ -1,4 +1,7 @@
-/** Tells whether any node is too old for a release. */
+/**
+ * Finds the nodes whose version of Upswell may be too old for a feature that a release uses, and warns of
+ * them.
+ */
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import { showHidden } from '../../core/base/user-text.ts'
 import { needsUpswell, oldestSupported, VERSION } from '../../core/base/package-version.ts'

@@ -1,3 +1,9 @@
+/**
+ * Follows each channel's rollout from the publisher, for `status`, `--wait` and the dashboard. It runs the
+ * nodes' own `decide` on the evidence that it has, as if it were a node that never upgrades, and combines the
+ * result with the nodes' status reports into a state, a summary and an estimate of the time left.
+ */
+
 import { isCheckedRollback } from '../../core/records/authority/pace-extension.ts'
 import { alloc, equal, toHex } from '../../core/base/bytes.ts'
 import type { Authority } from '../../core/authority/authority.ts'

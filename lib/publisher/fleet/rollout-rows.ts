@@ -1,4 +1,7 @@
-/** What each node does in a rollout, with its measurements, and their sum. */
+/**
+ * Builds the table of a rollout, with one row for each node: its state, such as `measuring` or `rolled back`,
+ * and its errors and latency. Also sums up the release's impact on requests across the nodes.
+ */
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatAge } from '../../core/base/quantities.ts'
 import { HOUR } from '../../core/base/units.ts'

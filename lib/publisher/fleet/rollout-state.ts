@@ -1,4 +1,8 @@
-/** Decides what an observer can truthfully say about a rollout. */
+/**
+ * Derives the one state that the publisher shows for a rollout. The plan's phase (`view`) follows from signed
+ * evidence alone, so it is corrected by the nodes' status reports: all may be offline, unable to run the
+ * release, or waiting for their operators. The state `hold` is shown as "blocked".
+ */
 import { pluralize } from '../../core/base/format-text.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { blamesTarget, graceMs } from '../../core/problems/facts.ts'
@@ -13,7 +17,7 @@ import { waitOfKind } from '../../core/rollout/state/wait.ts'
 import { countGroups } from '../members/count-groups.ts'
 import type { NodeList, NodeRow, RolloutSummary } from './types.ts'
 
-/** Whether only the nodes' hooks hold the rollout, on purpose, as for a switch at a block height. */
+/** Whether only the nodes' hooks delay the rollout, on purpose, as for a switch at a block height. */
 function awaitsPlannedSwitch(rollout: ObservedRollout): boolean {
   const { release, outcome, view, rivals = [], isSuspended = false } = rollout
   const hasFailed = view.failures > 0 || view.phase === 'hold' || view.phase === 'pending-halt'
@@ -123,7 +127,7 @@ export function countNotServing({ nodes, release, scale }: ObservedRollout): Not
   return { ...(offline > 0 && { offline }), ...(down > 0 && { down }) }
 }
 
-/** Only an app that is starting gets time. */
+/** Whether the app is down. An app that is only starting counts as down after `graceMs`. */
 export function isAppDown(node: NodeRow): boolean {
   return lacksApp(node) || (node.faults?.app?.health ?? 'starting') !== 'starting'
 }

@@ -1,4 +1,7 @@
-/** Puts a rollout into words: its headline, and what has not been checked. Its outlook says what it waits for. */
+/**
+ * Puts a rollout into words: a headline with its state and worst symptom, notes on what was not checked, and
+ * its outlook, which says whether it goes on by itself or needs a person.
+ */
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import { blamesTarget, type ChannelFacts } from '../../core/problems/facts.ts'
 import { isTestedByPeers } from '../../core/problems/node.ts'

@@ -1,3 +1,8 @@
+/**
+ * Collects the fleet's present state for the dashboard and the monitor: nodes, rollouts, releases and
+ * problems.
+ */
+
 import { equal } from '../../core/base/bytes.ts'
 import { listProblems, lostServers, unheardFleet } from '../../core/problems/list.ts'
 import type { Problem } from '../../core/problems/problem.ts'

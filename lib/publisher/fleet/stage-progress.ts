@@ -1,3 +1,9 @@
+/**
+ * Estimates a rollout's progress bar and time left, from its plan and what the nodes report. A step is a
+ * stage, or in a plan without stages the nodes that upgrade together. Rises are the increases of a metric,
+ * such as a block height, that a canary must see before it passes.
+ */
+
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatShare } from '../../core/base/quantities.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
@@ -41,7 +47,7 @@ type KnownInput = ProgressInput & KnownFleet
 /** After its last result, a step ends once the nodes have exchanged their reports. */
 const syncMs = 10 * SECOND
 
-/** A rollout's stages, and the time that they still take if nothing holds them. */
+/** A rollout's stages, and the time that they still take if nothing blocks them. */
 export function stageProgress(
   input: ProgressInput
 ): Pick<RolloutSummary, 'stages' | 'leftMs' | 'idleLeftMs'> {
@@ -57,7 +63,7 @@ export function stageProgress(
 /** An unfinished stage never looks empty or full. */
 const shownShare = { min: 0.05, max: 0.95 }
 
-/** A small plan has no signed stages, so its steps are shown instead. */
+/** A plan for a small fleet has no stages, so its steps are shown instead. */
 function stagesOf(
   input: KnownInput,
   steps: readonly Step[],

@@ -1,3 +1,8 @@
+/**
+ * Connects a publisher's command to the network, with a `RolloutObserver`, and lets it wait until the nodes'
+ * statuses and evidence have arrived.
+ */
+
 import { pluralize } from '../../core/base/format-text.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
