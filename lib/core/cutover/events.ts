@@ -143,9 +143,7 @@ export type Event =
   | { readonly tag: 'completed'; readonly release: ReleaseName }
   | { readonly tag: 'superseded'; readonly release: ReleaseName }
   | { readonly tag: 'hold'; readonly on: boolean }
-  /**
-   * Releases below a floor, the oldest version that the signers allow. `forbiddenTargets` were also aborted.
-   */
+  /** Releases below a floor, the signers' minimum version. `forbiddenTargets` were also aborted. */
   | {
       readonly tag: 'floor'
       readonly noRollbackTo: readonly ReleaseName[]

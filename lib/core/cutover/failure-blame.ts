@@ -29,9 +29,7 @@ import { lateFailureOf, type LateFailure } from './failure-state.ts'
 
 /** A failure that begins this soon after the daemon's start is attributed to the restart. */
 const bootMs = 10 * MINUTE
-/**
- * A failure that goes on this long counts as lasting, since a restarting dependency would be back by then.
- */
+/** A failure this long counts as lasting, since a restarting dependency would be back by then. */
 const briefOutageMs = 45 * SECOND
 
 const groupStates = { open: 'unknown', own: 'healthy', lasting: 'down' } as const

@@ -10,9 +10,7 @@ import type { CutoverState } from './state.ts'
 import { trialLeftMs } from './trial-clock.ts'
 import { versionHealth } from './version-health.ts'
 
-/**
- * A machine crash within this time of the app's start may be the release's fault. It exceeds a default trial.
- */
+/** A machine crash this soon after the app's start may be the release's fault. It exceeds a default trial. */
 export const soonMs = 15 * MINUTE
 const firstWriteMs = 15 * SECOND
 

@@ -59,8 +59,8 @@ export interface Install {
   /** Lazy, because it evaluates the reports, and most decisions end before that. */
   readonly rollout: () => RolloutStanding
   /**
-   * Null for a rollback, after `widen --all`, for a member on a broken release, under an
-   * intermittent plan and in an open network.
+   * The nodes that run the release without having passed it. No limit applies to a rollback, after `widen
+   * --all`, to a member on a broken release, under an intermittent plan or in an open network.
    */
   readonly exposure: () => Exposure | null
   /** The member has enrolled, and has since had time to hear of others that did so too. */

@@ -60,9 +60,7 @@ export function failedAttempts(nodes: Nodes): number {
   return nodes.reduce((sum, { result }) => sum + result.failures, 0)
 }
 
-/**
- * The quota by kind of plan. `place` is for programs that are rarely online, of which half may never return.
- */
+/** The quota by kind of plan. `place` is for programs that are rarely online: half may never return. */
 const quotaPercent = { queue: 100, stage: 90, half: 90, place: 50 } as const
 
 /** How many of the nodes that a step expects must have their results before it is over. */

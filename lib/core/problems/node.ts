@@ -63,9 +63,7 @@ import {
 /** A first install is a problem after this time. It may have to download a large release, and to wait for a migration. */
 const installGraceMs = 15 * MINUTE
 
-/**
- * Lists at most one problem for what users get, one for a missing or failed release, and one for variables.
- */
+/** Lists at most one problem each for what users get, for a missing release, and for variables. */
 export function nodeProblems(subject: Subject): readonly Problem[] {
   const { key, name } = subject.node
   const service = mayBeElecting(subject.node) ? null : (noApp(subject) ?? risenErrors(subject))

@@ -119,9 +119,7 @@ export interface ErrorWatch {
 
 export const emptyErrorWatch: ErrorWatch = { windows: [], past: [], usual: emptySample, rise: null }
 
-/**
- * The latest requests span at least `minMs`, and up to `maxMs` on a node that needs longer for `minRequests`.
- */
+/** The latest requests span at least `minMs`, and up to `maxMs` if it takes longer to reach `minRequests`. */
 const recent = { minMs: MINUTE, maxMs: 15 * MINUTE, minRequests: 30 }
 /** Below these shares of the latest requests, no rise is reported. */
 const minShare = { failed: minRise.share, unanswered: 0.05 }
@@ -289,9 +287,7 @@ const affected = { count: 3, factor: 2 }
 const shortPollMs = 12 * SECOND
 /** An app works even if this share of its requests fails. */
 const toleratedShare = 0.02
-/**
- * The last success is dated this many requests before the poll's end, assuming that they were evenly spread.
- */
+/** The last success is dated this many requests before the poll's end, assuming an even spread. */
 const spreadRequests = 20
 
 /** Call it with each window of `watchErrors`, and the watch before and after that window. */

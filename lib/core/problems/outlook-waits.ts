@@ -274,8 +274,8 @@ function nextStep(facts: OutlookFacts): Course {
 }
 
 /**
- * Nodes wait for an outage without a limit, but a job that has deployed a bad release must fail. A
- * finding counts as a stall after these times.
+ * Nodes wait for an outage without a limit, but a CI job that has deployed a bad release must fail. An
+ * unresolved finding counts as a stall after these times: during the job's wait, and at its timeout.
  */
 export const unresolvedMs = { whileWaiting: 10 * MINUTE, atTimeout: 2 * MINUTE } as const
 

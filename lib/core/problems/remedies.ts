@@ -110,9 +110,7 @@ export function accept(channel: ChannelFacts, release: string): Remedy {
   return remedy('to accept that', nextWiden(release, channel.rollout?.stage ?? 0, stages))
 }
 
-/**
- * The command that undoes the change after which the app began to fail: of variables, or else of the version.
- */
+/** The command that undoes the change of variables, or else of version, that preceded the failure. */
 export function undoChange(subject: Subject): readonly Remedy[] {
   return undoVariables(subject) ?? replaceVersion(subject)
 }

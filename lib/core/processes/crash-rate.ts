@@ -33,7 +33,7 @@ const keptMax = 32
 const loadMs = 2 * SECOND
 /** The load, and with it the rate of exits, may rise this much for reasons of its own. */
 const toleratedRise = 2
-/** How unlikely the crashes must be at the tolerated rate. Each crash repeats the test. */
+/** The p-value of each verdict at the tolerated rate. They are low because each crash repeats the test. */
 const significance = { worse: 1e-4, suspect: 0.1 }
 /** Runs this short are a loop, however briefly the previous version was observed. */
 const shortRunMs = 4 * MINUTE

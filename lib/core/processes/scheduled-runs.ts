@@ -11,9 +11,7 @@ import { shortName, type RunRecord } from '../records/process-status.ts'
 const lateMs = 15 * MINUTE
 /** A record that is further ahead comes from a wrong clock, and would suppress runs. */
 const skewMs = 5 * MINUTE
-/**
- * How many started runs are remembered. More would pause a frequent job for long after the clock is set back.
- */
+/** The runs remembered. More would pause a frequent job for long after the clock is set back. */
 const startsKept = 8
 
 /** This server's latest run of the process. */

@@ -71,9 +71,7 @@ function enterPhase({ app, nowMs }: VariablesInput, trial: Trial, phase: Trial['
   return { ...trial, ...beginWatch(app), phase, sinceMs: nowMs }
 }
 
-/**
- * Watches the previous values after a failure. The rules in `core/blame/` then say: fail, wait or try again.
- */
+/** Watches the previous values after a failure. `core/blame/` then says: fail, wait or try again. */
 function testPrevious(
   input: VariablesInput,
   state: VariablesState,

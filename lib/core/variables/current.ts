@@ -49,9 +49,7 @@ export function currentNames(changes: readonly JudgedChange[]): ReadonlyMap<stri
   return new Map([...names].toSorted(([a], [b]) => compareText(a, b)))
 }
 
-/**
- * The verdict that a signer may state: a failure at once, and a pass only when it can no longer be outvoted.
- */
+/** The verdict that a signer may state: a failure at once, a pass once it cannot be outvoted. */
 export function verdictToState({ verdict, isFinal }: JudgedChange): Verdict | null {
   return verdict === 'failed' || isFinal ? verdict : null
 }

@@ -89,9 +89,7 @@ export function decideVariables(facts: VariablesInput, before: VariablesState): 
   }
 }
 
-/**
- * A change has lapsed if its signers were removed. It may no longer decrypt, so the stored values are used.
- */
+/** A change has lapsed if its signers were removed. If it no longer decrypts, stored values are used. */
 function withValues(change: ChangeFacts, { approved }: VariablesState): readonly ChangeFacts[] {
   if (!change.isLapsed || change.values !== null) return [change]
   if (!approved.changes.includes(change.ref)) return []
@@ -378,9 +376,7 @@ function affectsApp({ own }: VariablesInput, from: VariableSet, to: VariableSet)
   )
 }
 
-/**
- * Why these values, which failed here, are not tried again yet. Retries get rarer while the app is healthy.
- */
+/** Why these values, which failed here, are not tried again yet. Retries get rarer if the app works. */
 function refusalOf(
   { nowMs, app }: VariablesInput,
   { rejected }: VariablesState,

@@ -1,5 +1,6 @@
 /**
- * +A release converts the data if its start rewrites them in a format that the previous release cannot read.
+ * Knows the format of the app's data, and whether a one-way conversion prevents a rollback. A release
+ * converts the data if its start rewrites them in a format that the previous release cannot read.
  */
 import { fromText, toText } from '../../core/base/bytes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
@@ -128,9 +129,7 @@ export class InstalledFormats {
     return { ...facts, ...(convertedBy && { convertedBy }) }
   }
 
-  /**
-   * If neither `ota.json` nor the statement is known, the name of the data folder (`gen`) gives the schema.
-   */
+  /** If neither `ota.json` nor the statement is known, the data folder's name (`gen`) gives the schema. */
   #formatOf({ release, gen }: Pair): DataFormat {
     const known = this.#find(release)
     const format = this.#read.get(release) ?? (known && dataFormatOf(known.body))

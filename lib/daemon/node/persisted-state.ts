@@ -1,6 +1,7 @@
 /**
- * +A step is one transition of the state machine that upgrades the app, and an edge is its journal line. The
- * resume number tells the failures before a signers' `resume` from those after it.
+ * The upgrade results that a node persists, and how each step updates them. A step is one transition of the
+ * state machine that upgrades the app, and an edge is its journal line. The resume number tells the failures
+ * before a signers' `resume` from those after it.
  */
 import { isRestartOp, isSettingsHandover } from '../../core/cutover/edges/operation.ts'
 import { quarantineKind, type Reason } from '../../core/cutover/failure-reasons.ts'

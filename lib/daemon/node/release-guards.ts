@@ -1,6 +1,4 @@
-/**
- * The last check that a release may still be installed, made before it is unpacked and before the handover.
- */
+/** The last check that a release may be installed, before it is unpacked and before the handover. */
 
 import type { Code } from '../../core/base/error-codes.ts'
 import {

@@ -1,6 +1,4 @@
-/**
- * Counts a channel's followers (nodes without an invite) for the summary that a signer sees before signing.
- */
+/** Counts a channel's followers (nodes without an invite) for a signer's review of a release. */
 import type { FollowerCount } from '../members/known-followers.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import { followerScale, runningFollowers } from './followers.ts'

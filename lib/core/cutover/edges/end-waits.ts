@@ -82,9 +82,7 @@ function endStuckWait(step: StepBuilder, op: Op): boolean {
   return true
 }
 
-/**
- * Whether the node is back on the release after a failed rollback, and has not yet handled an abort of it.
- */
+/** Whether the node is back on the release after a failed rollback, and has yet to handle an abort. */
 export function awaitsAbort(state: CutoverState, release: ReleaseName): boolean {
   const { op } = state
   if (op?.release !== release || op.next !== null || op.reason === 'aborted') return false

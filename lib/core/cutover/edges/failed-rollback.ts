@@ -273,9 +273,7 @@ export function switchNow(step: StepBuilder): boolean {
   return true
 }
 
-/**
- * Begins to install the other version by writing the pointer file, if the rules of `core/grounds/` allow it.
- */
+/** Writes the pointer file that installs the other version, if the rules of `core/grounds/` allow it. */
 export function switchVersion(step: StepBuilder, op: Op): void {
   const { release, gen, from, back } = op
   const ground = groundToSwitch(step.state, op, isFailing(versionHealth(step.state).status))

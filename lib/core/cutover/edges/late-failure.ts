@@ -44,9 +44,7 @@ import { awaitRecovery, commit } from './trial.ts'
 const badHealthMs = 30 * SECOND
 /** A crash loop is over once the app has been healthy for this long. */
 const recoveryMs = MINUTE
-/**
- * The delay after both versions have failed. It grows for a completed release, which every node would test.
- */
+/** The delay after both versions have failed. It grows after a completion, when every node tests. */
 const retestMs = MINUTE
 const retestBackoff = { leastMs: 2 * MINUTE, mostMs: 30 * MINUTE }
 

@@ -23,9 +23,7 @@ export function isLateFirstInstall(state: CutoverState): boolean {
   return isStartingFirst(state) && state.op.deadline !== null
 }
 
-/**
- * Whether `newest` interrupts the late start. Not if it has failed here too, or neither would ever finish.
- */
+/** Whether `newest` interrupts the late start. Not if it has failed here too, or neither would finish. */
 export function givesWayTo(state: CutoverState, newest: string | undefined): boolean {
   const hasFailed = state.quarantine.some(({ release }) => release === newest)
   return isLateFirstInstall(state) && newest !== undefined && !hasFailed

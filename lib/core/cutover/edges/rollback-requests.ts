@@ -148,9 +148,7 @@ export function rollBackCommitted(step: StepBuilder, reason: Reason, row?: Decis
   return true
 }
 
-/**
- * Keeps the installed release: resolves a stuck op, or ends a trial that is healthy or has a pending failure.
- */
+/** Keeps the installed release: resolves a stuck op, or ends a healthy trial or a pending failure. */
 export function keepInstalled(step: StepBuilder): boolean {
   const { op, pointer, live } = step.state
   if (isHealthyTrial(step.state) || pendingReason(step.state) !== null) {

@@ -190,9 +190,7 @@ export function suspicionDeadlineMs(state: CutoverState): number | null {
   return period.installedMs + Math.min(secondAttemptMaxMs, Math.ceil(runMargin * ageMs))
 }
 
-/**
- * Judges the failed attempt once the old version has been observed, or notes that a retry has outlasted it.
- */
+/** Judges the failed attempt after observing the old version, or notes that a retry outlasted it. */
 export function onSuspicionDeadline(step: StepBuilder): void {
   const { failedAttempt: attempt, lastOp, op, healthPeriod } = step.state
   if (attempt === null) return
@@ -241,9 +239,7 @@ function judgeMachine(step: StepBuilder, release: string): ReturnType<typeof jud
   return judged
 }
 
-/**
- * The failed attempt that is neither blamed on the release yet, nor cleared by a retry that lasted longer.
- */
+/** The failed attempt that is neither blamed on the release yet, nor cleared by a longer retry. */
 export function openSuspicion(state: CutoverState): FailedAttempt | null {
   const { failedAttempt: attempt, pointer } = state
   if (attempt === null || isQuarantined(state, attempt.release)) return null

@@ -39,9 +39,7 @@ export function beginInquiry(purpose: RequestPurpose, nowMs: number): Inquiry {
   return { purpose, sinceMs: nowMs, asked: 0, cancelled: 0, answers: new Map() }
 }
 
-/**
- * A `probe` request only asks for health, so a change of purpose voids the earlier answers as permissions.
- */
+/** A `probe` request only asks for health, so a change of purpose voids earlier permissions. */
 export function withPurpose(inquiry: Inquiry, purpose: RequestPurpose): Inquiry {
   return inquiry.purpose === purpose ? inquiry : { ...inquiry, purpose, cancelled: inquiry.asked }
 }

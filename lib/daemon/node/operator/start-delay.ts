@@ -12,9 +12,7 @@ import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps } from '../dependencies.ts'
 import type { StopController } from '../stop-guard/stop-controller.ts'
 
-/**
- * How long to watch for the handover. In that time, a cluster member that does not answer counts as silent.
- */
+/** How long to watch for the handover. It is long enough to find that a cluster member is silent. */
 const wait = { totalMs: 8 * SECOND, everyMs: SECOND / 4 }
 
 interface StartDelayDeps {

@@ -183,9 +183,7 @@ export class PeerAsker {
     return floods ? Math.max(1, Math.floor(members / answersWanted)) : 0
   }
 
-  /**
-   * Shuffles, so that answering first gains nothing. One node of each operator comes before any second one.
-   */
+  /** Shuffles, so that answering first gains nothing. Each operator gets one node before any gets two. */
   #inRandomOrder(keys: readonly string[]): string[] {
     const { port, pool } = this.#deps
     const shuffled = sampleItems(port.random, keys, keys.length)

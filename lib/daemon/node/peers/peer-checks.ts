@@ -416,9 +416,7 @@ export class PeerChecks {
     return policy === undefined ? 0 : (spanWindows / 2) * analysisSettings(policy).windowMs
   }
 
-  /**
-   * The running release, if it is older than `release`. So a canary can request tests only during a rollout.
-   */
+  /** The running release, if it is older than `release`. So tests happen only during a rollout. */
   #oldRelease(release: string): string | null {
     const running = this.#deps.settledRelease()
     const [own, tried] = [this.#admitted(running), this.#admitted(release)]

@@ -42,9 +42,7 @@ export class PeerTestHealth {
     return broken.command === 'run' ? failedPeerTestText : `verify.peer.address ${broken.cause}`
   }
 
-  /**
-   * Records the result of the search for testers before an upgrade, in which they test the running version.
-   */
+  /** Records how the search for testers went, in which nodes test the version before the upgrade. */
   async onSelection({ running: release, signal }: Subject, selection: Selection): Promise<void> {
     const { passed, failed, addressFailure, isSlow = false } = selection
     const { record } = this.#deps.port.commands

@@ -149,9 +149,7 @@ export class BeforeHook {
     return { forMs, isLasting: last.startMs > sinceMs || isStuck, isStuck }
   }
 
-  /**
-   * Repeats the question for an upgrade that has let other nodes go first, and so no longer requests a stop.
-   */
+  /** Repeats the question for an upgrade that has let other nodes go first, and so requests no stop. */
   askAgain(op: number | undefined, { isTurn }: { readonly isTurn: boolean }): void {
     const request = this.#last?.request
     if (request?.reason !== 'upgrade' || request.op !== op) return

@@ -37,9 +37,7 @@ const noteFormat = json.struct({
   excusesFailures: json.withDefault(json.boolean, false)
 })
 
-/**
- * A member still counts as missing this long after its return, since the analysis may still see its errors.
- */
+/** A member counts as missing this long after its return, since the analysis may still see errors. */
 const aftermathMs = 15 * SECOND
 
 interface CanaryWatchDeps {

@@ -1,4 +1,7 @@
-/** +A node of a cluster counts as available to the others only once that has lasted long enough. */
+/**
+ * Times how long the app has been healthy without a break. A node of a cluster counts as available to the
+ * others only once that has lasted long enough.
+ */
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { appState } from '../../../core/cutover/guard/app-state.ts'

@@ -1,6 +1,4 @@
-/**
- * Says why `ota-node apply` refuses a release. Hints use this too, so that none suggests a refused command.
- */
+/** Says why `ota-node apply` refuses a release. Hints use this too, so none suggests a refused command. */
 import type { Code } from '../../../core/base/error-codes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { ConditionView, WhyView } from './views.ts'

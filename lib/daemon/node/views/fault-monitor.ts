@@ -235,9 +235,7 @@ export class FaultMonitor {
     return releases[first && second && compareToInstalled(first, second) > 0 ? 0 : 1]
   }
 
-  /**
-   * Restarts the time for which the node counts as behind the release that it leaves, and any earlier one.
-   */
+  /** Resets how long the node has been behind the release that it leaves, and any earlier one. */
   #leave(release: string): void {
     const left = this.#bodyOf(release)
     for (const name of this.#completedMs.keys()) {
