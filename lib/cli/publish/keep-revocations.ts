@@ -1,4 +1,7 @@
-/** Has whoever signs the removal of an enrol key repeat the revocations that the trust does not list. */
+/**
+ * A revocation counts only while its signer is an enrol key. So a trust that removes such a key lists what
+ * the key has revoked. Here, a remaining enrol key signs again (repeats) whatever that list leaves out.
+ */
 import { isOtaError } from '../../core/base/errors.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import { SECOND } from '../../core/base/units.ts'
@@ -23,7 +26,7 @@ import { withSyncedView, type SyncedView } from './synced-view.ts'
 const deliveryMs = 10 * SECOND
 
 interface OpenKeys {
-  /** The keys that have signed the trust. An enrol key that is opened besides is added. */
+  /** The keys that have signed the trust. If another enrol key has to be opened, it is appended. */
   readonly opened: SigningKey[]
   readonly passphrases: Passphrases
 }
@@ -60,7 +63,7 @@ async function otherEnrolKey(
   { publisher, trustState, next }: TrustChange
 ): Promise<KeyInfo | undefined> {
   if (flags.has('key') || countOf(atRisk(trustState, next)) === 0) return undefined
-  // An external signer that was named for other keys cannot sign for a key that has a seed.
+  // With `--sign-with`, only external keys qualify: that signer does not hold keys that are stored here.
   return (await listKeys(publisher)).find(
     ({ key, isExternal }) => hasKey(next, 'enrol', key) && (isExternal || !flags.has('sign-with'))
   )

@@ -1,4 +1,9 @@
-/** Holds what servers report about their trials of each change of variables. */
+/**
+ * Stores the servers' signed reports on whether a change of the app's environment variables works. Servers
+ * try a change in an order given by a hash of the change and their key; only the first ones' reports are
+ * kept.
+ */
+
 import { toBigInt, toHex, type Bytes } from '../base/bytes.ts'
 import { SECOND } from '../base/units.ts'
 import { EVIDENCE, type Evidence, type Trial } from '../records/evidence/types.ts'
@@ -9,7 +14,7 @@ import { allChanges, changeRef } from '../trust/state/variable-changes.ts'
 import type { Candidate, SetView } from './gossip-interface.ts'
 import { RankedRecords, soleRecord } from './preflight/ranked-records.ts'
 
-/** The servers whose reports are kept for each change. The first of them tries it first. */
+/** The most servers whose reports are kept for one change. */
 const reportersMax = 16
 
 export interface TrialReport extends Trial {

@@ -1,4 +1,9 @@
-/** Selects the evidence that is kept on disk, so that an outcome outlives the nodes that saw it. */
+/**
+ * Selects the signed records that are kept on disk, so that a rollout's outcome outlives the nodes that saw
+ * it. These are mainly verdicts, in which a node says that a rollout has completed or halted. A trial is a
+ * node's test of changed variables. Records of roles come from signers, builders and other listed keys.
+ */
+
 import { fromChars, type Bytes } from '../base/bytes.ts'
 import { orNull } from '../base/errors.ts'
 import { decodeEvidence } from '../records/evidence/envelope.ts'
@@ -10,10 +15,10 @@ import type { PersistedRecord } from './roles/types.ts'
 import type { TrialReport } from './change-trials.ts'
 import type { StageReport } from './reports/reporter.ts'
 
-/** For each channel: the release in service, and those to which rollbacks would return. */
+/** Verdicts are kept for this many completed releases per channel: the newest, and rollback targets. */
 const completedKept = 4
 const releasesKept = 32
-/** Of each channel's intermittent rollouts, whose reporters may be away for days. */
+/** Per channel, reports are kept for this many rollouts whose nodes may be offline for days. */
 const reportedKept = 2
 const membershipPrefix = 0x75
 
@@ -22,7 +27,7 @@ export class DurableRecords {
   #verdicts: readonly Bytes[] = []
   #records: readonly PersistedRecord[] = []
 
-  /** The records of roles, then final verdicts, results of trials, reports, and the memberships that peers need to accept them. */
+  /** The records of roles, the memberships that peers need to accept the rest, then verdicts and reports. */
   select(
     roles: readonly PersistedRecord[],
     rollouts: readonly RolloutEvidence[],

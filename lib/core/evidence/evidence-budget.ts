@@ -1,3 +1,5 @@
+/** Limits the memory that a node uses for evidence, the signed reports and votes that it gets from peers. */
+
 import { evidenceMemoryBytesMax } from '../base/limits.ts'
 
 /** A unit of evidence that is evicted as a whole. */

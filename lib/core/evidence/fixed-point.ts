@@ -56,8 +56,8 @@ export function exp2q(f: Lg): bigint {
 }
 
 /**
- * The logarithm of the weighted mean Σ wᵢ · 2^lgᵢ / total. A mean of e-values is again an e-value,
- * however they depend on each other.
+ * The logarithm of the weighted mean Σ wᵢ · 2^lgᵢ / total. It combines e-values (measures of evidence in a
+ * sequential test): their mean is again an e-value, however they depend on each other.
  */
 export function mixq(weights: readonly bigint[], lgs: readonly Lg[], total: bigint): Lg {
   const max = lgs.reduce((a, b) => (a > b ? a : b))

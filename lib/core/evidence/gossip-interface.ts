@@ -1,7 +1,9 @@
 /**
- * The interface between the evidence pool and gossip, and the results with which a store accepts or
- * refuses a record.
+ * The interface between gossip and the pool, a node's store of signed records (evidence) such as reports.
+ * Records are grouped into bounded sets that keep the signers with the lowest rank, a hash of the key. A
+ * membership is the certificate that shows that a node was invited.
  */
+
 import type { Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/error-codes.ts'
 import type { SetRef } from '../records/frames/set-ref.ts'

@@ -1,7 +1,9 @@
 /**
- * How rollouts differ, apart from their numbers: in how they choose the next nodes, in what ends a
- * step, and in whether reports can be trusted. Only this file reads that from the signed plan.
+ * Derives named rules from a rollout's signed plan and the kind of network, so that no other file interprets
+ * the plan's flags: how the next nodes are chosen, what ends a step, and whether reports can be trusted. To
+ * widen is to open the next stage. A pass is a node's report that the release works.
  */
+
 import { cached } from '../base/memoize.ts'
 import { HOUR, MINUTE } from '../base/units.ts'
 import * as extension from '../records/authority/pace-extension.ts'
@@ -19,19 +21,19 @@ export interface PlanRules {
    * - `place`: a stage has a number of places, which the nodes that turn up claim.
    */
   readonly turnBy: 'queue' | 'stage' | 'half' | 'place'
-  /** False for a queue, which has too few nodes for a baseline, a sample or a majority. */
+  /** False for a queue, which has too few nodes for a control group, a sample or a majority. */
   readonly hasStages: boolean
-  /** Its nodes are rarely online, and never together. They go by places, and store the reports. */
+  /** The nodes are rarely online at the same time. They use `place`, and keep the reports on disk. */
   readonly isIntermittent: boolean
-  /** A step ends once it has its results. Otherwise the plan's time for it is the least. */
+  /** A step ends as soon as it has its results. If false, it also lasts at least the plan's time. */
   readonly isPaced: boolean
-  /** Nodes go on comparing the release after their result. Only programs that are rarely online do not. */
+  /** Nodes keep comparing the versions after their result. False only if intermittent and not paced. */
   readonly isWatched: boolean
   /** Several nodes of the queue upgrade at once. */
   readonly isPacedQueue: boolean
   /** Every node's turn is now, and a healthy app is a pass: a rollback, a hotfix or `widen --all`. */
   readonly isImmediate: boolean
-  /** It is paced or immediate, and so goes on before all evidence is in. */
+  /** The rollout is paced or immediate, so it widens before all reports are in. */
   readonly widensEarly: boolean
   /** `release --now`. Its files have run nowhere yet, and it ends all earlier rollouts. */
   readonly isHotfix: boolean
@@ -39,7 +41,7 @@ export interface PlanRules {
   readonly isFast: boolean
   /** One node must succeed before a second one starts. */
   readonly needsFirstSuccess: boolean
-  /** A node does its shadow run while it waits for its turn. */
+  /** A node does its shadow run (a test start without traffic) while it waits for its turn. */
   readonly shadowsEarly: boolean
   /** A failure in an open network blocks the rollout until the signers widen it. */
   readonly blocksForSigners: boolean
@@ -59,7 +61,7 @@ export interface NetworkRules {
 }
 
 export interface Rules extends PlanRules, NetworkRules {
-  /** It is paced, and the passes of others may shorten a node's wait. */
+  /** The rollout is paced, and other nodes' passes may shorten a node's wait. */
   readonly widensOnPasses: boolean
   /** Failures in the hours after its completion still halt it. */
   readonly haltsAfterCompletion: boolean
@@ -114,7 +116,7 @@ export function networkRules(pool: Network): NetworkRules {
   return pool.isOpen ? open : enrolled
 }
 
-/** The rules of the network that a trust describes. Without a trust, those among members. */
+/** The rules of the network with this trust (signed list of keys). Without one, invites are assumed. */
 export function trustRules(trust: Pick<Trust, 'membership'> | undefined): NetworkRules {
   return networkRules({ isOpen: trust?.membership === 'open' })
 }

@@ -1,3 +1,9 @@
+/**
+ * The read-only queries that rollout decisions make on the pool, a node's store of signed reports and votes.
+ * `hex` is a release id in hex. A verdict is a node's record of a rollout's outcome, the census is an hourly
+ * sample of the fleet, and a beacon is a periodic signed summary of the current releases and keys.
+ */
+
 import type { Bytes } from '../base/bytes.ts'
 import type { Evidence } from '../records/evidence/types.ts'
 import type {
@@ -23,7 +29,6 @@ import type { MembershipLimits } from './membership/membership-store.ts'
 import type { MemberNode } from './weight-delays.ts'
 import type { PresenceView } from './presence-store.ts'
 
-/** The read-only queries that `decide` makes on the evidence. `hex` is a release id in hex. */
 export interface PoolView {
   /** Returns null for an unknown release. */
   rollout(hex: string): Rollout | null
@@ -40,7 +45,7 @@ export interface PoolView {
   /** The memory limit is reached, so reports and presence records are being ignored. */
   readonly isFull?: boolean
   memberOf(nodeKey: Bytes): PoolMember | null
-  /** Whether a node was validly invited, but is no member because another claims its slot. */
+  /** Whether a node was validly invited, but is no member because another node uses the same invite slot. */
   isContested?(nodeKey: Bytes): boolean
   /** Node counts by tier, from the certificates held. */
   tiers(): Tiers
@@ -48,16 +53,16 @@ export interface PoolView {
   heldByWeight(hex: string): ReadonlyMap<string, number>
   /** Whether a node's weight is above the mean of the known members. */
   isHeavy(nodeKey: Bytes): boolean
-  /** Whether a report of this rank would be among the k that count. */
+  /** Whether a report from this node would be in the stage's sample, and so is still needed. */
   lacksReport(hex: string, position: ReportPosition): boolean
   lacksVerdict(hex: string, kind: VerdictKind, nodeKey: Bytes): boolean
-  /** Results of the shadow runs that precede the first cutover. */
+  /** Results of the shadow runs: test starts without traffic, before the first node upgrades. */
   shadows(hex: string): ShadowSummary
   /** Whether a shadow run by the node at this position is still needed. */
   lacksShadow(hex: string, position: U64): boolean
   /** The operators' votes, or null for an unknown release. */
   votes(hex: string): VoteTally | null
-  /** The effect of brakes on a release, timed from their receipt. */
+  /** The effect of brakes (single signers' temporary blocks) on a release, timed from their receipt. */
   brakes(hex: string, nowMs: number): Brakes
   /** The builders' results for one artifact. */
   attestations(hex: string, artifactIndex: number, nowMs: number): Attestations

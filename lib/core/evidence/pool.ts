@@ -85,7 +85,7 @@ import { networkRules } from './modes.ts'
 const rolloutSetTypes = [32, 35, 49]
 const noMembers: readonly MemberNode[] = []
 
-/** A newer release names the release in service, so the outcomes of older ones can wait. */
+/** Peers are asked for the outcomes of only this many newest releases, which name the earlier outcomes. */
 const askedReleasesMax = 4
 
 /** Maximum records buffered while their signers' certificates have not arrived. */
@@ -100,7 +100,7 @@ export class Pool implements EvidencePool, PoolView {
   #trustState: TrustState
   readonly #memberships: MembershipStore
   readonly #census: CensusStore
-  /** Taken every ten minutes while an era is pending. Not used for rollouts. */
+  /** A sample of the fleet every ten minutes, while an era (a fleet-wide change of behaviour) is pending. */
   readonly #eraCensus: CensusStore
   readonly #roles: RoleEvidence
   readonly #rollouts: ReportStore
@@ -219,7 +219,8 @@ export class Pool implements EvidencePool, PoolView {
     if (this.#memberships.isReviewDue(nowMs)) {
       const reporting = [...this.members(nowMs).map(({ hex }) => hex), ...this.presence.keys()]
       const seen = new Set([...reporting, ...known().map(toHex)])
-      // A census that is only a sample does not show who has left.
+      // In a large fleet the census (hourly records of what nodes run) is a sample, and cannot show who has
+      // left.
       const isSample = this.census(nowMs).nodes >= censusMax
       this.#memberships.review(
         nowMs,
@@ -346,7 +347,7 @@ export class Pool implements EvidencePool, PoolView {
     return this.isOpen || memberOf !== undefined ? noMembers : this.#memberships.memberList()
   }
 
-  /** Number of slots claimed by two keys. Neither key counts. */
+  /** Number of invite slots (each meant for one node) that two keys claim. Neither key counts. */
   doubledSlots(): number {
     return this.#memberships.contestedCount()
   }

@@ -1,4 +1,8 @@
-/** Holds each member's latest presence record: which rollout it follows, or that it has left. */
+/**
+ * Stores each member's latest presence record: a signed heartbeat that says which release the node runs and
+ * which rollout it follows, or that it has shut down.
+ */
+
 import { alloc, toChars, toHex, type Bytes } from '../base/bytes.ts'
 import { DAY, MINUTE, SECOND } from '../base/units.ts'
 import { EVIDENCE, type Evidence, type Presence } from '../records/evidence/types.ts'
@@ -34,7 +38,7 @@ export interface NodePresence {
   readonly heardMs: number
   /** The interval at which the node repeats it; 0 if it does not. */
   readonly everyMs: number
-  /** When this machine last heard that the node had stopped in order. */
+  /** When this machine last heard that the node had shut down cleanly. */
   readonly leftMs?: number | undefined
 }
 

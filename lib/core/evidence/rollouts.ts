@@ -1,4 +1,9 @@
-/** Derives the parameters of each rollout from the trust state. */
+/**
+ * Derives each release's rollout parameters from the trust state (all signed statements that the node has
+ * accepted). `draw` seeds the random order of the nodes, and `resume` counts how often the signers have
+ * resumed the rollout. A stratum is a group of nodes that are compared with each other.
+ */
+
 import { toHex, type Bytes } from '../base/bytes.ts'
 import { memoize } from '../base/memoize.ts'
 import { DAY, HOUR } from '../base/units.ts'
@@ -114,7 +119,7 @@ export function positionOf(
   return { u, population: populationOf(stratum), lag: stageLag(rollout, member) }
 }
 
-/** The date of trust 1, or 0 if it is not held. */
+/** When the network was created: the date of its first list of keys, or 0 if the node lacks that. */
 function foundedMs({ trusts }: TrustState): number {
   const first = trusts.find(({ body }) => body.version === 1)
   return first?.body.issuedMs ?? 0

@@ -1,3 +1,8 @@
+/**
+ * Builds and indexes set views: snapshots of one set of signed records, which gossip compares with a peer's
+ * to find the records that either lacks. A member here is one record of the set.
+ */
+
 import { copy, fromChars, fromHex, toHex, type Bytes, alloc } from '../base/bytes.ts'
 import { memoize } from '../base/memoize.ts'
 import type { SetView, SetRef } from './gossip-interface.ts'

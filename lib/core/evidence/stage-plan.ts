@@ -12,7 +12,7 @@ import { planRules } from './modes.ts'
 
 export type Arm = 'canary' | 'baseline'
 
-/** One stage of the signed plan as a range of positions. Stages count from 1; 0 is the shadow. */
+/** One stage of the plan as a range of positions. Stages count from 1; 0 is the test start before them. */
 export interface PlannedStage extends Omit<Stage, 'sharePpm'> {
   readonly stage: number
   /** Index among the stages with the same population, from 1. */
@@ -23,7 +23,7 @@ export interface PlannedStage extends Omit<Stage, 'sharePpm'> {
   /** Canary and baseline nodes report if their rank is below these cutoffs. */
   readonly canaryCutoff: U64
   readonly baselineCutoff: U64
-  /** Reporter counts and cutoffs once a block has doubled the sample. */
+  /** Reporter counts and cutoffs while the rollout is blocked, which may double the sample. */
   readonly maxCanariesWhenBlocked: number
   readonly maxBaselineWhenBlocked: number
   readonly canaryCutoffWhenBlocked: U64
@@ -40,7 +40,7 @@ export interface StagePlan {
   readonly ends: readonly (readonly U64[])[]
 }
 
-/** In a small plan every node reports. This bounds the set if more members join later. */
+/** The most reporters in a plan without stages, in which every node reports. */
 const smallReportersMax = 256
 /** Maximum reporters per stage, and maximum extra reporters over a whole rollout. */
 const stageReportersMax = 3_200
@@ -103,8 +103,8 @@ export function planStages(policy: Policy): StagePlan {
 }
 
 /**
- * The group whose stages a stratum follows. That is 1 for nodes on a release that this release
- * `fixes`, which upgrade first, and 0 for all others.
+ * A stratum is a comparison group, whose low four bits say what its nodes ran before. Returns 1 for nodes on
+ * the release that this one `fixes`, which upgrade first in their own stages, and 0 for all others.
  */
 export function populationOf(stratum: number): number {
   return (stratum & 0x0f) === 2 ? 1 : 0

@@ -1,4 +1,8 @@
-/** Delays heavily weighted nodes so that a stage does not expose too much of the fleet's weight. */
+/**
+ * Moves heavy nodes to later stages of a rollout, so that a stage for 10% of the nodes does not put much more
+ * than 10% of the fleet's weight at risk. A node's weight is a number in its invite, 1 by default.
+ */
+
 import { toHex, type Bytes } from '../base/bytes.ts'
 import { memoize } from '../base/memoize.ts'
 import { PPM } from '../base/units.ts'

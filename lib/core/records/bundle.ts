@@ -1,4 +1,9 @@
-/** The format of an offline bundle: a tag, length-prefixed frames and a checksum. */
+/**
+ * The format of an offline bundle, a file that carries releases to nodes without a network: a tag,
+ * length-prefixed frames and a checksum. The frames hold a table of contents, signed records and the blocks
+ * of cores (hypercores, the verifiable logs that store a release's files).
+ */
+
 import { compare, fromText, u32le, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import {
@@ -61,7 +66,7 @@ export function decodeFrameHead(bytes: Bytes): number {
   return new DataView(bytes.buffer, bytes.byteOffset, frameHeadBytes).getUint32(0, true)
 }
 
-/** A statement or evidence. `place` is its sort key, derived from its bytes. */
+/** A statement, such as a release, or evidence, such as a node's report. `place` is its sort key. */
 export interface SignedRecord {
   readonly tag: 'statement' | 'evidence'
   readonly bytes: Bytes

@@ -1,4 +1,8 @@
-/** The format of the file `current`, which names the active release. */
+/**
+ * The format of the file `current`, the pointer that names a node's active release and its generation. A
+ * generation is one folder of app state; each state migration creates a new one.
+ */
+
 import { assert } from '../base/assert.ts'
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { isOtaError, OtaError, orNull } from '../base/errors.ts'
@@ -22,7 +26,7 @@ export interface Pointer extends Pair {
   readonly v: 1
   /** Rises by one with every write. */
   readonly seq: number
-  /** The upgrade that wrote it. */
+  /** The number of the upgrade that wrote the pointer. */
   readonly op: number
   readonly phase: 'trial' | 'committed'
   readonly prev: (Pair & { readonly back: 'code' | 'snapshot' | 'none' }) | null

@@ -1,6 +1,6 @@
 /**
- * What a node knows about its faults beyond what released readers understand. It only changes how
- * the faults are described. The browser code shares these types, so this file has no imports.
+ * Details that a node adds to the faults in its status, such as the HTTP route that is most affected. They
+ * only change how a fault is described. The browser code shares these types, so this file has no imports.
  */
 
 /** The route that a fault affects most. */
@@ -12,7 +12,7 @@ export type RouteChange = {
   readonly new: number
   /** How many further routes are affected. */
   readonly others: number
-  /** Stands for the name in a status, which anyone can read. It is 0 if the name stays on the node. */
+  /** A number that replaces the route's name in the public status. 0 if the name stays on the node. */
   readonly alias: number
   /** Chosen by the app and its clients, so escape it. Not sent with the status. */
   readonly name?: string
@@ -33,7 +33,7 @@ export type Diagnosis = {
   } | null
   /** The route behind the rise in errors. */
   readonly risenRoute: RouteChange | null
-  /** The route behind the finding or the doubt of the analysis. */
+  /** The route on which the comparison of new and old version has found, or suspects, a regression. */
   readonly compared: {
     /** The first eight characters of the release's id. */
     readonly release: string

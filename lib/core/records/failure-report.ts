@@ -1,4 +1,8 @@
-/** A node's last failures, as its signers read them. All text is untrusted. */
+/**
+ * The format in which a node sends its last failures, with the end of the app's output, to a signer (a person
+ * who signs releases) who asks for them. All text in it is untrusted.
+ */
+
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { KIB } from '../base/units.ts'
 import { decodeWhole, encodeWhole, struct, type Codec, type Infer } from './codec/codec.ts'
@@ -12,7 +16,7 @@ export const failingRoutesMax = 10
 const outputBytesMax = 4 * KIB
 
 const outputBytes = blob(outputBytesMax)
-/** UTF-8 with any characters, of which the last are kept. */
+/** Any UTF-8 text. Writing keeps the last `outputBytesMax` bytes, cut at a character boundary. */
 const output: Codec<string> = {
   read: (reader) => toText(outputBytes.read(reader)),
   write(writer, value) {

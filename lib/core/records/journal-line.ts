@@ -1,4 +1,9 @@
-/** The line types of the upgrade journal and their validation. Field names are persisted. */
+/**
+ * The line types of the journal, the append-only file from which a node resumes an upgrade after a crash. An
+ * `op` numbers one upgrade, and an `edge` is one transition of its state machine. A quarantine forbids
+ * starting a release, and a hold is the operator's stop of all upgrades. Field names are persisted.
+ */
+
 import * as json from './json-format.ts'
 import { checkPair, checkPointer, releaseNamePattern } from './current-pointer.ts'
 
@@ -33,7 +38,7 @@ const pointer = nullable(json.converted(json.opaque, checkPointer, (value) => va
 const pair = json.converted(json.opaque, checkPair, (value) => value)
 const handover = json.oneOf('overlap', 'exclusive')
 const checkPolicy = withDefault(json.oneOf('off', 'prefer', 'require'), 'off')
-/** An integration level; 0 where an earlier version wrote none. */
+/** How far the app cooperates with its node, from 0 (any program) to 2. 0 if none was written. */
 const level = withDefault(
   json.converted(
     nullable(json.oneOf(0, 1, 2)),
@@ -43,7 +48,7 @@ const level = withDefault(
   0
 )
 
-/** The results of a pre-install check. */
+/** The results of the test start before an install: whether it ran, and where it tried to connect. */
 export type VerdictsLine = json.Infer<typeof verdicts>
 const verdict = json.oneOf('off', 'unavailable', 'pass', 'fail')
 const verdicts = json.struct({ shadow: verdict, phoneHome: verdict })
@@ -52,11 +57,11 @@ export type JournalDraft = json.Infer<typeof draftFormat>
 const draftFormat = json.tagged('tag', {
   /** A state transition, with everything needed to resume the upgrade after a crash. */
   edge: {
-    /** The new process's slot. Set only when a release hands over to itself. */
+    /** The launcher's position for the new process. Set only when a release hands over to itself. */
     slot: json.optional(json.oneOf('a', 'b')),
     /** Set only in a rollback, if the release has served. */
     served: json.optional(boolean),
-    /** The ground of the op's latest switch. Any text is valid, so that grounds can be added. */
+    /** Why the node was allowed to start the release. Any text is valid, so that reasons can be added. */
     ground: json.optional(string),
     /** Number of the edge; 0 is recovery after a crash. */
     edge: count,
@@ -83,7 +88,7 @@ const draftFormat = json.tagged('tag', {
     phoneHome: checkPolicy,
     verdicts: withDefault(nullable(verdicts), null),
     loss: withDefault(boolean, false),
-    /** In trial: whether the old version is still warm. */
+    /** During the trial: whether the old version still runs, for an immediate rollback. */
     warm: boolean,
     boots: count,
     rehearsals: count,

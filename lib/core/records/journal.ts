@@ -1,4 +1,5 @@
-/** The journal's file format: one checksummed JSON object per line. */
+/** The file format of the journal, in which a node logs each upgrade step: one checksummed JSON line each. */
+
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
 import { journalLineBytesMax } from '../base/limits.ts'

@@ -1,3 +1,5 @@
+/** Combinators that describe a JSON file once, to get its type, its validation and its serializer. */
+
 import * as v from 'valibot'
 import { fromHex, toHex } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'

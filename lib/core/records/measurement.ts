@@ -1,4 +1,9 @@
-/** What a node measures about its app, and the port through which it reads that. */
+/**
+ * The counters that a node keeps for each running version of its app (requests, latency, output, workers),
+ * and the interface through which the daemon reads them from the launcher, the process that runs the app and
+ * its proxy. A slot, `a` or `b`, is one of the launcher's two positions for a running version.
+ */
+
 import type { GrpcCounts } from './grpc-status.ts'
 
 /** Cumulative counts of HTTP requests. */
@@ -51,7 +56,7 @@ export interface RouteCounts {
   readonly paths?: FailingPaths | undefined
 }
 
-/** The paths behind the failures of `unmatchedRoute`, named like routes, and their 4xx since then. */
+/** The paths that failed in `unmatchedRoute`, named like routes. `refusals` counts from the first failure. */
 export type FailingPaths = Readonly<Record<string, Pick<RouteCounts, 'failures' | 'refusals'>>>
 
 export const failingPathsMax = 16
@@ -157,7 +162,7 @@ export interface AppMeasurement {
   /** Absent without a proxy or with an old launcher. TLS and TCP have routes but no `http`. */
   readonly routes?: RouteTotals
   readonly outcomes?: OutcomeTotals
-  /** Absent until the proxy has had one, and with a launcher before 0.25.0. */
+  /** Absent until the proxy has seen a stream, and with a launcher before 0.25.0. */
   readonly streams?: StreamCounts
   /** Absent with an old launcher. */
   readonly output?: OutputCounts
@@ -208,7 +213,7 @@ export function withoutRoutes({ apps, split }: Measurements): Measurements {
   return { apps: apps.map(({ routes: _routes, ...app }) => app), split }
 }
 
-/** Selects the lines behind a finding. */
+/** Selects the error lines of the app's output that are quoted to explain a regression. */
 export interface QuotedErrors {
   readonly kind: 'errors' | 'definiteErrors' | 'stackTraces'
   readonly from: 'main' | 'workers' | 'all'

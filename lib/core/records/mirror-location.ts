@@ -1,4 +1,5 @@
-/** Parses the address of a mirror. */
+/** Parses the address of a mirror: a web server or folder that offers releases as static files. */
+
 import { OtaError } from '../base/errors.ts'
 import { basicAuthorization, parseUrl } from '../base/url-login.ts'
 

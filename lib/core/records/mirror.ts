@@ -1,4 +1,8 @@
-/** The file formats of a mirror: its index and the block table of each core file. */
+/**
+ * The file formats of a mirror, a web server or folder that offers releases as static files: its index, and
+ * the block table of each core file. A core is a hypercore, the verifiable log that stores a release's files.
+ */
+
 import { concat, fromText, u32le, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { coreBlockBytesMax, offlineCoresMax, offlineRecordsMax } from '../base/limits.ts'

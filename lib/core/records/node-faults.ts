@@ -1,3 +1,9 @@
+/**
+ * The types of the problems that a node lists in its signed status, and a few predicates on them. Members are
+ * the invited nodes. A pass is a node's report that a release works; a finding is a symptom that the node has
+ * noticed in it. A reading is a number that shows the app's work, such as a block height.
+ */
+
 import type { Diagnosis } from './diagnosis.ts'
 import type { FindingKind } from './status-reason.ts'
 
@@ -16,18 +22,21 @@ export type PartFault = {
   readonly listener?: string
 }
 
-/** The report that withdraws a pass comes only after the rollback, so `testing` is among them. */
+/**
+ * The values of `turn.step` during which the node's earlier pass does not count. They include `testing` (the
+ * old version), because the report that withdraws the pass is sent only after the rollback.
+ */
 const suspendingSteps = ['failing', 'worse', 'waiting', 'testing']
 
 /** The steps of a member that has rolled back, and has found that the old version works. */
 export const confirmingSteps: readonly string[] = ['works', 'retrying', 'retesting', 'failed']
 
-/** Whether the step tells of a crash. Its time is then that since the crash. */
+/** Whether `turn.step` reports a crash. `turn.forMs` is then the time since the crash. */
 export function isCrashStep(step: string): boolean {
   return step === 'crashed' || step === 'old-crashed'
 }
 
-/** Whether a node lists a gross failure or a worse reading with a release. */
+/** Whether the node's pass of `release` must not count for now: requests fail, or a reading is worse. */
 export function suspendsPass({ turn, finding }: NodeFaults, release: string): boolean {
   if (turn?.release !== release) return false
   return finding?.state === 'worse' || suspendingSteps.includes(turn.step)
@@ -100,7 +109,7 @@ export type NodeFaults = {
   readonly hasReturned?: true
   /** The old version does not start after the operator's rollback. Not sent either. */
   readonly staysRolledBack?: true
-  /** The node keeps its app running, because the stop guard waits for other members or its hook. */
+  /** The node delays stopping its app, because other members of its cluster or its hook are not ready. */
   readonly waiting?: {
     /** `unavailable`, `turn`, `unknown-group`, `busy` or `long-busy`. */
     readonly cause: string
@@ -175,7 +184,9 @@ export type NodeFaults = {
   }
   /** Details of the other faults. Nodes before 0.32.0 omit it. */
   readonly diagnosis?: Diagnosis
-  /** How far the node has come in finding out whose fault a symptom is. Other members wait for that. */
+  /**
+   * The node's step in testing whether the release or an outage causes a symptom. Other members wait for it.
+   */
   readonly turn?: {
     readonly release: string
     /**

@@ -1,7 +1,9 @@
 /**
- * What a node's status says about its part in a rollout: what sets its pace, how long an upgrade pauses
- * its app, and its group in a cluster.
+ * The parts of a node's status from which a rollout's progress and remaining time are shown: what the node
+ * still waits for, its traffic, how long an upgrade pauses its app, and its group in a cluster. A reading is
+ * a number that shows the app's work, such as a block height; a rise is one increase of it.
  */
+
 import { struct, type Infer } from './codec/codec.ts'
 import { opt } from './codec/collections.ts'
 import { bool, text, u8, uint } from './codec/primitives.ts'
@@ -41,12 +43,12 @@ const awaitedEvidence = struct({
 export type RisePace = Infer<typeof risePace>
 const risePace = struct({
   name: text(64),
-  /** The mean time between two rises, and the gaps behind that mean: 0 if they are too few. */
+  /** The mean time between two rises, and the number of intervals in that mean: 0 if there are too few. */
   gapMs: uint,
   gaps: uint,
   /** The time between two readings. */
   intervalMs: uint,
-  /** The rises that the running version has yet to show, and the age from which the last one counts. */
+  /** How many more rises the running version must show. The last must come after it has run for `fromMs`. */
   awaited: u8,
   fromMs: uint
 })
@@ -64,7 +66,7 @@ export const nodeTiming = struct({
 })
 
 export type NodePace = Infer<typeof nodePace> & {
-  /** It has an extension of its own. Nodes before 0.32.0 omit it. */
+  /** Encoded as a separate field of the status. Nodes before 0.32.0 omit it. */
   readonly timing?: NodeTiming
 }
 export const nodePace = struct({
@@ -73,10 +75,10 @@ export const nodePace = struct({
   awaits: opt(awaitedEvidence)
 })
 
-/** The length of the start of a release's id, in z32, by which a report's impact names it. */
+/** `NodeImpact` names a release by this many leading characters of its z-base-32 id. */
 export const impactIdLength = 8
 
-/** What a node has counted with the last release that it has upgraded to, until it stopped watching that. */
+/** What the node counted while it was observing the last release that it upgraded to. */
 export type NodeImpact = Infer<typeof nodeImpact>
 const nodeImpact = struct({
   release: text(impactIdLength),
@@ -95,28 +97,25 @@ export type NodeFigures = Infer<typeof nodeFigures>
 export const nodeFigures = struct({
   /** The requests of about the last minute, and their latency in microseconds. */
   recent: opt(struct({ requests: uint, errors: uint, p95Us: opt(uint) })),
-  /** Of the reading that the timing's `rises` names. Anyone can read a status, so `value` needs `"progress": true`. */
+  /** The reading that `NodeTiming.rises` names. A status is public, so `value` needs `"progress": true`. */
   progress: opt(struct({ value: opt(uint), sinceRiseMs: opt(uint) })),
   impact: opt(nodeImpact)
 })
 
-/** The length of the start of a release's id, in z32, by which `last` names it. */
+/** `NodePause.last` names a release by this many leading characters of its z-base-32 id. */
 export const pauseIdLength = 8
 
 export type NodePause = Infer<typeof nodePause>
 export const nodePause = struct({
-  /** The running version would have to stop before another like it starts. */
+  /** Whether an upgrade must stop the running version before the next one starts. */
   stopsFirst: bool,
-  /** How long that would take: its own pause, or else its start. Null if the daemon saw neither. */
+  /** The expected downtime: this version's last pause, or else its start time. Null if neither is known. */
   expectedMs: opt(uint),
   /** The longest pause of the last release that needed one, or of its rollback. */
   last: opt(struct({ release: text(pauseIdLength), ms: uint }))
 })
 
-/**
- * The group in which a node keeps `handover.maxUnavailable`. It is for display only. The browser
- * code shares this file, so it has no imports.
- */
+/** The nodes of which at most `handover.maxUnavailable` may be down at once. For display only. */
 export type NodeGroup = {
   /** The digest of its value of the `groupBy` label in hex, or empty for the whole channel. */
   readonly id: string

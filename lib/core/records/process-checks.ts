@@ -1,4 +1,5 @@
-/** What a node's status says about how each process of its release was judged. */
+/** The part of a node's status that lists, for each process of a release, the checks that judged it. */
+
 import { struct, type Codec } from './codec/codec.ts'
 import { inOrder } from './codec/collections.ts'
 import { text, uint } from './codec/primitives.ts'
@@ -34,7 +35,7 @@ const checkTexts: Readonly<Record<CheckName, string>> = {
   schedule: 'its runs, if any were due'
 }
 
-/** Completes "judged by". */
+/** The text that follows the words "judged by" in the output. */
 export function describeChecks({ checks }: ProcessChecks): string {
   return (
     checks.map((check) => checkTexts[check]).join(', ') || 'nothing (it only had to keep running)'

@@ -1,17 +1,15 @@
 /**
- * What a node's status says about its workers and scheduled jobs, and about those that run on only one
- * server of the channel. The dashboard's page loads this file too.
+ * The parts of a node's status about workers and scheduled jobs. `RunningProcesses` lists them for display.
+ * `SharedProcesses` lets nodes agree who runs a process that must run on one server only: a node is on
+ * standby for it, claims it or holds it. The dashboard's page loads this file too.
  */
+
 import { fromText } from '../base/bytes.ts'
 import { struct, type Infer } from './codec/codec.ts'
 import { inOrder } from './codec/collections.ts'
 import { bool, oneOf, u32, u8, uint } from './codec/primitives.ts'
 import { crc32 } from './crc.ts'
 
-/**
- * The workers and scheduled jobs that run on a node, for display. The browser code shares this file,
- * so it has no imports.
- */
 export type RunningProcesses = {
   readonly entries: readonly RunningProcess[]
   /** The number of entries for which the report had no room. */
@@ -65,12 +63,12 @@ const sharedProcess = struct({
 
 export type SharedProcesses = Infer<typeof sharedProcesses>
 export const sharedProcesses = struct({
-  /** A holder changes it regularly, so that its status is sent again. */
+  /** A node that holds a process changes this number regularly, so that its status is sent again. */
   heartbeat: u8,
   processes: inOrder(16, sharedProcess)
 })
 
-/** A status has no room for sixteen names. */
+/** A 32-bit checksum that replaces a name, since a status has no room for sixteen full names. */
 export function shortName(text: string): number {
   return Number.parseInt(crc32(fromText(text)), 16)
 }

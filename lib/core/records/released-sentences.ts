@@ -1,7 +1,9 @@
 /**
- * Some facts exist only as words: in a status that has no room for its kinds, and in logs. This is the one
- * file that reads those words. 0.33.0 reads the same words from today's nodes, so `sentences` must not change.
+ * Recovers facts, such as the kind of a failure, from text: a status may lack the fields for them, and a log
+ * has none. No other file parses such text. A reason says why a node waits or has failed; a finding is a
+ * symptom in a new version. Version 0.33.0 parses the same words, so `sentences` must not change.
  */
+
 import {
   statusReason,
   type FindingKind,

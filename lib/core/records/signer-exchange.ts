@@ -1,3 +1,9 @@
+/**
+ * The formats of the files that signers pass on by hand, each as one line of z-base-32: a request to sign a
+ * statement, its answer, a card (a signer's public keys) and an invite file (the secret with which a node
+ * joins). A trust is the signed, versioned list of a network's keys.
+ */
+
 import { concat, fromText, type Bytes } from '../base/bytes.ts'
 import { entryBytesMax, membershipBytesMax, statementBytesMax } from '../base/limits.ts'
 import { signedInvite } from './authority/membership.ts'
@@ -20,10 +26,6 @@ import {
 import { opt } from './codec/collections.ts'
 import { fixed, id, key, text, u32, uint, within } from './codec/primitives.ts'
 
-/**
- * Records that signers exchange by hand, each as one line of z-base-32: signature requests, their
- * answers, signer cards and invite files.
- */
 const REQUEST_TAG = 'upswell/request/1'
 const ANSWER_TAG = 'upswell/answer/1'
 const CARD_TAG = 'upswell/card/1'
@@ -98,7 +100,9 @@ export type InviteFile = Infer<typeof inviteFile>
 const inviteFile = struct({
   invite: signedInvite,
   seed: fixed(32),
-  /** The checkpoint of the join string. For version 1, `trustId` is the network id. */
+  /**
+   * The version and id of the trust that the new node starts from. For version 1, the id is the network's.
+   */
   join: struct({ version: within(uint, { min: 1 }), trustId: id })
 })
 

@@ -1,4 +1,8 @@
-/** The extension of a node's status that has the kinds of its reason and of its finding. */
+/**
+ * Encodes the machine-readable kinds in a node's status: of its reason (why it waits or has failed) and of
+ * its finding (a symptom in a new version). If a sender omits them, they are derived from its texts.
+ */
+
 import { struct, type Infer } from './codec/codec.ts'
 import { opt } from './codec/collections.ts'
 import { text } from './codec/primitives.ts'

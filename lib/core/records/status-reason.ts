@@ -1,4 +1,7 @@
-/** Why a node waits or has failed, as data. The browser code shares these types, so it has no imports. */
+/**
+ * Why a node waits or has failed, as data. The browser code shares these types, so it has no imports. A
+ * finding is a symptom that the node has noticed in a new version. The audience is who should act.
+ */
 
 /**
  * What a reason says beyond its code:
@@ -114,7 +117,7 @@ function audienceOf(kind: ReasonKind, code: string): ReasonAudience {
   return signersCodes.has(code) || isErrorCode(code) ? 'signers' : 'nobody'
 }
 
-/** Condition ids are lower case. */
+/** Tells an error code (upper case) from the id of an unmet condition for upgrading (lower case). */
 export function isErrorCode(code: string): boolean {
   return code === code.toUpperCase()
 }

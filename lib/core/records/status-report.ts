@@ -17,12 +17,12 @@ import type { StatusReason } from './status-reason.ts'
 
 const labelsMax = 32
 const runningProcessesMax = 32
-/** A report names this many members that its node waits for. */
+/** The most nodes that a report lists as those that its author waits for. */
 export const awaitedMembersMax = 8
-/** A node names this many of the newest changes of variables that its app has. */
+/** The most changes of environment variables, newest first, that a report lists as applied. */
 export const reportedChangesMax = 8
 
-/** The codes with which a node that serves a release qualifies its canary analysis. */
+/** Reason codes of a node that runs a release, but whose comparison with the old version is no plain pass. */
 export const analysisCodes = {
   hold: 'resources',
   unmeasured: 'not-measured',
@@ -194,8 +194,8 @@ type FieldTable = Readonly<Record<string, Field<unknown>>> & {
 }
 
 /**
- * What other nodes act on, and then what decides the result of a command. These get their room first, so
- * there must be at most `extensionsMax`. Every table lists the most important field first.
+ * The fields that other nodes act on, then those that decide a command's result. They are dropped last from a
+ * report that is too large, so there must be at most `extensionsMax`. Each table is in order of importance.
  */
 export const essentialFields = {
   /** Whether this is its last report before an orderly stop. Libraries omit it. */
@@ -236,7 +236,7 @@ export const essentialFields = {
   ])
 } satisfies FieldTable
 
-/** Problems and warnings for people. These get their room before the node's labels. */
+/** Problems and warnings for people. In a report that is too large, they take precedence over the labels. */
 const usefulFields = {
   'faults.lostQuorum': field(243, struct({ release: clipped(52), members: uint })),
   'faults.stalled': field(242, struct({ name: clipped(64), forMs: uint })),

@@ -1,4 +1,4 @@
-/** A checksummed second copy of the files in `daemon/keys`, which no peer can replace. */
+/** A checksummed second copy of the files in `daemon/keys`, since they cannot be fetched from peers. */
 import { join } from 'node:path'
 import { alloc, equal, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
@@ -26,7 +26,7 @@ export async function saveKeyBackup(disk: Disk, home: string): Promise<void> {
   const bytes = fromText(`${crc32(fromText(text))} ${text}\n`)
   const path = keyPath(home, 'backup')
   if (!equal(bytes, (await disk.read(path)) ?? alloc(0))) await disk.writeDurable(path, bytes)
-  // A restore may have widened the mode.
+  // A home that the operator has restored from a backup may have lost its file modes.
   await disk.chmod(join(home, 'daemon', 'keys'), 0o700)
 }
 

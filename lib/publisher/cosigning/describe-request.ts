@@ -70,7 +70,10 @@ export function describeCount({ count }: RequestProgress, noun = ' signatures'):
   return `${have} of ${need}${noun}${labels === '' ? '' : ` (${labels})`}`
 }
 
-/** For example, `2 of ben, cy, di`. Empty once the request is complete. */
+/**
+ * For example, `2 of ben, cy, di`. Empty once the request is complete. `renewals` are the releases in use
+ * that need more signatures under a requested trust.
+ */
 export function describeAwaited({ count, renewals }: RequestProgress): string {
   const signers = awaitedSigners(count)
   const renewing = renewals

@@ -31,8 +31,8 @@ export type BaseFilter = (base: PatchBase) => Promise<boolean>
 export type PatchFilter = (base: PatchBase, update: UpdateSize) => boolean
 
 /**
- * Leaves out a slow patch that would save little. If a release cannot wait, `slowFrom` names the only
- * releases from which it gets patches that are not quick to make.
+ * Leaves out a slow patch that would save little. For an urgent release such as a hotfix, `slowFrom` names
+ * the only bases that get a patch even if it is not quick to make.
  */
 export function patchFilter(slowFrom?: readonly Bytes[]): PatchFilter {
   return ({ release }, { replacedBytes, chunkBytes }) => {

@@ -1,4 +1,9 @@
-/** A census samples the nodes with the smallest tickets, and estimates the fleet size from them. */
+/**
+ * One census: a random sample of the records in which nodes say what they run. A node's ticket is a hash of
+ * its key, the interval and an anchor (a release or network id). The `censusMax` (k) smallest tickets are
+ * kept, and the largest of those gives an estimate of the fleet's size.
+ */
+
 import { toChars, toHex, type Bytes } from '../../base/bytes.ts'
 import { VersionCache } from '../../base/memoize.ts'
 import { HOUR, MINUTE } from '../../base/units.ts'
@@ -10,7 +15,9 @@ import { viewMember, setView } from '../set-view-index.ts'
 /** Sample size of a census. */
 export const censusMax = 1_000
 
-/** How often a census is taken: hourly, and also every ten minutes while an era is pending. */
+/**
+ * Censuses are hourly, and also every ten minutes while an era (a fleet-wide change of behaviour) is pending.
+ */
 export interface CensusSchedule {
   readonly everyMs: number
   /** Identifies the schedule: the `seq` of its records and the `c` of its set references. */

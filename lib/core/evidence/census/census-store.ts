@@ -1,3 +1,9 @@
+/**
+ * Stores censuses. A census is a random sample of nodes that each sign what they run, once per interval
+ * (normally an hour). It gives the fleet's size and versions. A node is in it if its ticket, a hash of its
+ * key, is among the smallest. The hash includes an anchor: the newest release that it knows, or the network.
+ */
+
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import {
@@ -216,7 +222,7 @@ function sizeOf({ entries }: CensusSet): number {
   return entries.size * OVERHEAD_BYTES.census
 }
 
-/** Census data on the eras that nodes support. */
+/** Census data on which eras (changes of behaviour that all nodes make together) the nodes support. */
 export interface EraCensus {
   /** The newest record of each node, at most three hours old. */
   readonly now: readonly CensusMember[]

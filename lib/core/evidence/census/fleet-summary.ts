@@ -1,4 +1,8 @@
-/** Estimates the composition of the fleet from a census sample. */
+/**
+ * Estimates the fleet's shares by release, platform and so on, with error bounds, from a census: a random
+ * sample of nodes that report what they run. An era is a change of behaviour that all nodes make together.
+ */
+
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import type { Census } from '../../records/evidence/types.ts'

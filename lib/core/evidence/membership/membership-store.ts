@@ -1,3 +1,9 @@
+/**
+ * Stores memberships, the certificates that give a node one slot of an invite. Every node stores and gossips
+ * those of the common slots, a sample of fixed size. A slot is silent if its node shows no sign of life, and
+ * contested (a clash) if two nodes claim it, in which case neither counts.
+ */
+
 import { alloc, copy, fromHex, fromText, toHex, type Bytes } from '../../base/bytes.ts'
 import { lowerBound } from '../../base/collections.ts'
 import { DAY, HOUR, SECOND } from '../../base/units.ts'
@@ -17,7 +23,7 @@ import { toPoolMember, type PoolMember } from './pool-member.ts'
 export const arrivalMs = 30 * SECOND
 /** A member that stays silent for this long is forgotten. It is known again once it reports. */
 const forgetAfterMs = 30 * DAY
-/** The newest certificates always count, so a small fleet needs no sign of life. */
+/** This many of the newest certificates never count as silent, so a small fleet needs no sign of life. */
 export const newestKept = 16
 
 export interface SeenMembership {
@@ -273,7 +279,10 @@ export class MembershipStore {
     return this.#isActive(slotId) || toHex(certificate.node) === this.#ownKey
   }
 
-  /** One that was never seen stays only if it is common: older peers would send it again. */
+  /**
+   * Whether to forget a silent member. One never seen goes at once, unless older peers would resend it
+   * (common).
+   */
   #isDeparted({ slotId, seenMs, receivedMs }: StoredMembership, nowMs: number): boolean {
     if (!this.#silent.has(slotId)) return false
     if (seenMs === null && !this.#common.has(slotId)) return true

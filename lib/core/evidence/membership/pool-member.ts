@@ -1,6 +1,9 @@
+/**
+ * What a node's invite and certificate say about how its reports and votes count, and how late it upgrades.
+ */
+
 import type { VerifiedMember } from '../../trust/membership.ts'
 
-/** The attributes of a node's membership that determine how its evidence counts. */
 export interface PoolMember {
   readonly issuedMs: number
   /** The `operator` label. An invite without one counts as its own operator. */
@@ -15,7 +18,7 @@ export interface PoolMember {
   readonly labels?: Readonly<Record<string, string>>
 }
 
-/** Every key under open membership, which has no slot or age limits. */
+/** What any key gets in an open network, which has no invites. */
 export const openMember: PoolMember = { issuedMs: 0, operator: '', lag: 0, mayVote: true }
 
 /** Derives a member's attributes from its invite and certificate. */

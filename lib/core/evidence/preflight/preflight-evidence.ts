@@ -1,3 +1,9 @@
+/**
+ * Checks and stores the signed records on one release that come before any node upgrades: results of shadow
+ * runs (test starts without traffic) and operators' votes. A slot is one node's membership. The resume number
+ * counts how often the signers have resumed the rollout.
+ */
+
 import { toHex } from '../../base/bytes.ts'
 import { VersionCache } from '../../base/memoize.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
@@ -27,7 +33,6 @@ import {
 } from './votes.ts'
 import { RankedRecords, type SignerRecords } from './ranked-records.ts'
 
-/** The evidence gathered on one release before any cutover: shadow results and operator votes. */
 export class PreflightEvidence {
   #rollout: Rollout
   readonly #shadows = new RankedRecords<ShadowPayload>(shadowsMax)

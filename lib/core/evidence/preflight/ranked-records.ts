@@ -1,3 +1,9 @@
+/**
+ * A bounded set of signed records that ends up the same on every node. A signer's rank is a hash that the
+ * caller supplies, so the lowest ranks are a random sample. To equivocate is to sign two records with one
+ * number.
+ */
+
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import { type U64, byRank } from '../draws.ts'
@@ -83,7 +89,7 @@ export class RankedRecords<T> {
     this.#setOrder([])
   }
 
-  /** Removes signers whose slot is unknown, contested or revoked. */
+  /** Removes signers that are no longer members of the network. */
   retain(isMember: (signer: SignerRecords<T>) => boolean): void {
     const order = this.#order.filter(isMember)
     if (order.length < this.#order.length) this.#setOrder(order)

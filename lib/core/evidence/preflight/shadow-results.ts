@@ -1,4 +1,8 @@
-/** Counts the results of the shadow runs that precede a rollout. */
+/**
+ * Counts the results of shadow runs: test starts of a release, without traffic or a network, that the first
+ * nodes of the rollout order make before any node upgrades. A rank is a position in that order.
+ */
+
 import type { Cause } from '../../records/evidence/types.ts'
 import { soleRecord, type SignerRecords } from './ranked-records.ts'
 

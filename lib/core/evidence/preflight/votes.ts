@@ -1,4 +1,8 @@
-/** Counts operators' votes on a release. */
+/**
+ * Counts the weighted votes of node operators on whether a release may be installed. Each invite slot (one
+ * node's membership) has one vote. A rank is a node's place in a random order that all nodes agree on.
+ */
+
 import { ballotOf } from '../../records/authority/approval-extensions.ts'
 import type { Vote } from '../../records/evidence/types.ts'
 import { equal } from '../../base/bytes.ts'
@@ -53,7 +57,7 @@ export function votesEndMs(
   return Math.max(...dates) + policy.approvals.votesWithinMs
 }
 
-/** Counts each slot once. For an operator above its cap, the lowest ranks count. */
+/** Counts each slot once. An operator's votes count in order of rank, until they reach the cap. */
 export function countVotes(
   signers: readonly SignerRecords<VotePayload>[],
   { of, endMs }: { readonly of: number; readonly endMs: number }

@@ -1,4 +1,9 @@
-/** Aggregates a rollout's reports into the counts that the gate tests. */
+/**
+ * Turns a rollout's reports into the counts for the gate, the statistical test of whether canaries (upgraded
+ * nodes) fail more often than baseline nodes. These are the two arms. A node enrols in a stage, then reports
+ * at checkpoints (fixed ages) during its bake (observation time). A stratum is a group of similar nodes.
+ */
+
 import { lowerBound } from '../../base/collections.ts'
 import type { Rollout } from '../rollouts.ts'
 import { collectReadings, type MetricReadings } from './metric-readings.ts'

@@ -1,4 +1,7 @@
-/** Names for the five ages at which a node reports, and for the numbers of those reports. */
+/**
+ * Names for the five checkpoints, the times after its upgrade at which a node reports its result so far, and
+ * for the sequence numbers of those reports.
+ */
 
 /** Positions in a plan's list of checkpoints. The times are those of the default plan. */
 export const checkpoint = {
@@ -6,7 +9,7 @@ export const checkpoint = {
   first: 0,
   /** 15 minutes: a node that is still healthy has succeeded. */
   success: 1,
-  /** 1 hour: the last node of a small plan has been observed for long enough. */
+  /** 1 hour: in a plan without stages, the last node has been observed for long enough. */
   closing: 2,
   /** 4 hours: a completed rollout can no longer halt. */
   watch: 3,

@@ -1,3 +1,9 @@
+/**
+ * Collects the values of an app metric from nodes' reports, to compare canaries (upgraded nodes) with
+ * baseline nodes (not upgraded) in the same stage and stratum (group of similar nodes). Each value is a
+ * bucket number. A node "with a baseline" is one that announced earlier data for the metric.
+ */
+
 import type { StageSet } from './stage-set.ts'
 
 /** One metric in one stage and stratum: a bucket per node with a baseline. Larger is worse. */

@@ -1,3 +1,9 @@
+/**
+ * Keeps one `RolloutEvidence` (the nodes' reports, verdicts and votes) for each accepted release, and finds
+ * the one to which a record belongs. A record names its release by a subject, the start of the id, and by a
+ * resume number, which counts how often the signers have resumed the rollout.
+ */
+
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -5,7 +11,6 @@ import { rolloutsOf, type Rollout } from '../rollouts.ts'
 import { RolloutEvidence, type MemberLookup } from './rollout-evidence.ts'
 import { historicReleases } from '../../trust/intake/eviction.ts'
 
-/** Holds the evidence of every rollout. */
 export class ReportStore {
   readonly #memberOf: MemberLookup
   #byRelease = new Map<string, RolloutEvidence>()

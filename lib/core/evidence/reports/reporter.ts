@@ -1,4 +1,9 @@
-/** Tracks one node's reports in a stage and detects contradictions among them. */
+/**
+ * Tracks one node's reports in one stage of a rollout, and detects contradictions among them. The first
+ * report (the enrolment) announces that the node takes part; outcomes follow at fixed ages. The node's arm is
+ * `canary` if it upgrades in this stage, and `baseline` if it keeps the old version for comparison.
+ */
+
 import { toChars, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence, Metric } from '../../records/evidence/types.ts'
 import type { Arm } from '../stage-plan.ts'
@@ -65,7 +70,7 @@ export function toStageReport(evidence: Evidence, id: Bytes): StageReport | null
 
 const noMetrics: readonly Metric[] = []
 
-/** The one test for a pass. A doubt is none, and neither is a baseline node's report. */
+/** Whether the node has upgraded and reports that the release works, without contradicting itself. */
 export function hasPassed({ arm, conflict, result }: Reporter): boolean {
   return arm === 'canary' && !conflict && result.kind === 'passed'
 }

@@ -3,7 +3,7 @@ import type { Cause, Outcome } from '../../records/evidence/types.ts'
 import { reportSeq } from './checkpoints.ts'
 
 export type Result = {
-  /** The checkpoints that the report covers, as named in `reportSeq`. A later report has more. */
+  /** How many checkpoints (fixed times after the start of the attempt) the report covers; see `reportSeq`. */
   readonly age: number
   /** The attempts that have failed so far. */
   readonly failures: number
@@ -66,7 +66,7 @@ export function decodeResult({ seq: age, result, cause, tries: failures }: Encod
   if (isFirst && failures > 0) return { kind: 'retrying', age, failures, finding: cause }
   if (isFirst && cause === causes.withdrawn) return withdrawal
   if (cause === causes.trying) return { kind: 'trying', age, failures }
-  // A doubt takes the next number, and only a pass comes before one this high.
+  // Each report takes the next number, so a doubt with a number this high must have followed a pass.
   if (cause === causes.doubt)
     return { kind: 'doubt', age, failures, hadPassed: age > reportSeq.success }
   const finding =

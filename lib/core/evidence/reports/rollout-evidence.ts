@@ -1,3 +1,9 @@
+/**
+ * Checks and stores the nodes' signed records on one rollout. Reports go into one set per stage, arm
+ * (upgraded canaries or baseline nodes) and stratum (group of similar nodes). A set keeps the k nodes with
+ * the lowest rank, a hash of the key. Verdicts are the nodes' records of the whole rollout's outcome.
+ */
+
 import { VersionCache } from '../../base/memoize.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import { armOf, stageOf, type Arm } from '../stage-plan.ts'
@@ -19,7 +25,7 @@ export interface ReportPosition {
   readonly arm: Arm
   readonly stratum: number
   readonly rank: bigint
-  /** Whether a block has doubled the number of reporters. */
+  /** Whether the rollout is blocked, which doubles the number of reporters. */
   readonly reservesActive?: boolean
 }
 
@@ -166,7 +172,7 @@ export class RolloutEvidence {
     this.#version++
   }
 
-  /** Removes the records of nodes whose slot is unknown, contested or revoked. */
+  /** Removes the records of nodes whose membership is unknown, contested or revoked. */
   dropNonMembers(): void {
     for (const set of this.#sets.values()) {
       const before = set.version
@@ -240,7 +246,7 @@ export class RolloutEvidence {
   }
 }
 
-/** Number of checkpoints a bake waits for: those in its first three quarters, at least one. */
+/** How many report times fall into the first three quarters of a stage's observation time; at least one. */
 export function checkpointsInBake({ policy }: Rollout, bakeMs: number): number {
   const ages = policy.gate.checkpointsMs
   return Math.max(1, ages.filter((age) => age * 4 <= bakeMs * 3).length)

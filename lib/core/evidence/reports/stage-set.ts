@@ -1,3 +1,9 @@
+/**
+ * Stores and counts the reports of one arm (upgraded canaries, or baseline nodes) in one stage of a rollout.
+ * Nodes report at five checkpoints, which are fixed ages; the bake is the stage's observation time. A rank is
+ * a hash of a node's key. To equivocate is to sign reports that contradict each other.
+ */
+
 import { VersionCache } from '../../base/memoize.ts'
 import { setView } from '../set-view-index.ts'
 import { insertSorted } from '../../base/collections.ts'
@@ -14,9 +20,9 @@ export interface StageSetOptions {
   readonly arm: Arm
   readonly stratum: number
   readonly k: number
-  /** Reporters to store, including those a block may request beyond the signed `k`. */
+  /** Reporters to store: the plan's sample size `k`, plus those added while the rollout is blocked. */
   readonly more: number
-  /** Nodes at or above this rank report only when a block requests more reporters. */
+  /** Nodes at or above this rank report only while the rollout is blocked. */
   readonly line: U64
   /** Number of checkpoints evaluated during the bake. */
   readonly inBake: number

@@ -1,4 +1,9 @@
-/** Verdicts are signed by a drawn sample of nodes, so that others can catch up on a rollout. */
+/**
+ * Stores the verdicts on one rollout and finds their majority, which a node that was offline can follow. In a
+ * verdict, a node signs that the rollout has reached a stage, halted or completed. Only the voters with the
+ * lowest ranks are kept; a rank is a hash of the node's key, so they are a random sample.
+ */
+
 import { lowerMedian } from '../../base/collections.ts'
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { VersionCache } from '../../base/memoize.ts'
@@ -53,7 +58,10 @@ export interface FinalVerdicts {
   readonly halted: readonly HaltVerdict[]
 }
 
-/** What a machine stores and passes on, so that its readers can tell when a halt has expired. */
+/**
+ * The verdicts to store and relay. A halt comes with its signer's earlier `completed`, to tell if it has
+ * expired.
+ */
 export function recordsOf({ completed, halted }: FinalVerdicts): readonly FinalVerdict[] {
   return [...completed, ...halted, ...halted.flatMap(({ completion }) => completion ?? [])]
 }

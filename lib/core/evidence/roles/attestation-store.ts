@@ -1,3 +1,8 @@
+/**
+ * Stores attestations, in which a builder listed in the trust (the network's signed list of keys) signs the
+ * digest that it got by rebuilding a release. A digest that differs from the release's is a dispute.
+ */
+
 import { equal, toHex, type Bytes, copy } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import type { Evidence } from '../../records/evidence/types.ts'

@@ -1,3 +1,8 @@
+/**
+ * Stores beacons: signed summaries of the network's current statements, which designated keys send
+ * periodically so that a node can notice when updates are withheld from it.
+ */
+
 import { alloc, toHex, copy } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import type { Beacon, Evidence } from '../../records/evidence/types.ts'

@@ -1,3 +1,9 @@
+/**
+ * Stores brakes. A brake is one signer's order to block a rollout for up to a day. Each key has three per
+ * epoch (a counter that the network's root signers can raise). A brake does not count against that quota if
+ * it is confirmed, which means that the release is then paused, aborted or halted.
+ */
+
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import { inServiceOf } from '../../records/authority/release-extensions.ts'

@@ -1,10 +1,15 @@
+/**
+ * Indexes the accepted releases, and the keys that may sign attestations (results of rebuilding a release),
+ * brakes (temporary blocks of a rollout) and beacons (periodic summaries of the current statements). The keys
+ * come from the trust, the network's signed list of keys and their roles.
+ */
+
 import { toHex } from '../../base/bytes.ts'
 import type { Member, RoleName } from '../../records/authority/roles.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { countSigners, roleMembers } from '../../trust/state/quorum.ts'
 
-/** The role keys, thresholds and releases of a trust state, indexed for checking evidence. */
 export interface RoleContext {
   readonly trustState: TrustState
   /** Members of the current trust, by hex key. */

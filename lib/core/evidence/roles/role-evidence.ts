@@ -1,3 +1,9 @@
+/**
+ * Stores and evaluates records from keys that have a role in the trust, the network's signed list of keys. A
+ * brake blocks a rollout for a time. A beacon periodically signs a digest of the current statements, which
+ * reveals withheld updates. An attestation reports a rebuild; an endorsement is an outside party's approval.
+ */
+
 import { toHex, equal, type Bytes, copy } from '../../base/bytes.ts'
 import { orNull } from '../../base/errors.ts'
 import { VersionCache } from '../../base/memoize.ts'
@@ -40,10 +46,7 @@ const maxDigests = 64
 /** Marks the persisted start of the wait for beacons. No real record is one byte long. */
 const waitingMark = 0x77
 
-/**
- * Evidence signed by role keys: brakes, beacons, attestations and endorsements. Results do not
- * depend on order, repetition or route; only a brake's time of receipt is local to this node.
- */
+/** Results do not depend on order, repetition or route; only a brake's time of receipt is local. */
 export class RoleEvidence {
   #context: RoleContext
   readonly #verify: (evidence: Evidence) => boolean

@@ -1,4 +1,9 @@
-/** The record type and store interface shared by brakes, beacons, attestations and endorsements. */
+/**
+ * The record type and store interface for records signed by one key with a special role: brakes (temporary
+ * blocks of a rollout), beacons (periodic summaries of the current statements), attestations (results of
+ * rebuilding a release) and endorsements (an outside party's approval).
+ */
+
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import { evidenceId } from '../../trust/ids.ts'

@@ -1,4 +1,9 @@
-/** Result types of the queries on role evidence. */
+/**
+ * Result types of the queries on brakes (single signers' temporary blocks of a rollout), attestations
+ * (results of rebuilding a release), endorsements (outside approval) and beacons (periodic signed summaries
+ * of the current statements). The trust is the network's signed list of keys.
+ */
+
 import type { Bytes } from '../../base/bytes.ts'
 import type { Brake } from '../../records/evidence/types.ts'
 
@@ -23,7 +28,7 @@ export interface Brakes {
   readonly acts: boolean
   /** When the rollout is released again, or null if it is not stopped. */
   readonly untilMs: number | null
-  /** When brakes last expired. The stage's bake restarts from this time. */
+  /** When brakes last expired. The observation time of the rollout's stage restarts from then. */
   readonly lastEndMs: number | null
 }
 

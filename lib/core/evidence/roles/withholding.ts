@@ -1,4 +1,9 @@
-/** Uses beacons to detect that statements are being withheld from this node. */
+/**
+ * Detects that statements, such as releases or a new trust (list of keys), are withheld from this node. It
+ * uses beacons: designated keys periodically sign the newest trust and a digest of all current statements.
+ * Old beacons suggest that the node is cut off; an unknown digest shows that it lacks something.
+ */
+
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { DAY, HOUR } from '../../base/units.ts'
 import type { Beacon } from '../../records/evidence/types.ts'

@@ -1,4 +1,8 @@
-/** The policy extension that configures each node's canary analysis. */
+/**
+ * The optional part of a release's rollout policy that configures the canary analysis, in which each node
+ * compares the new version's errors and latency with the old version's.
+ */
+
 import { equal } from '../../base/bytes.ts'
 import { encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'
@@ -44,8 +48,8 @@ export function analysisTermsOf(ext: readonly Ext[]): AnalysisTerms | null {
 }
 
 /**
- * Adds the terms unless they are the defaults. Only `require` uses a critical tag, which makes
- * nodes that cannot measure hold the release.
+ * Adds the terms unless they are the defaults. Only `require` uses a critical tag: a node too old to know
+ * that tag does not install the release.
  */
 export function withAnalysisTerms(ext: readonly Ext[], terms: AnalysisTerms): readonly Ext[] {
   const bytes = encodeWhole(codec, terms, 'analysis')

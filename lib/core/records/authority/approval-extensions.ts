@@ -1,11 +1,15 @@
-/** The policy extensions for operator votes and external endorsement. */
+/**
+ * Two optional parts (extensions) of a release's rollout policy that make installing it depend on approval:
+ * by a vote of the nodes' operators, or by an outside key such as an auditor's.
+ */
+
 import { orNull } from '../../base/errors.ts'
 import { decodeWhole, encodeWhole, refine, struct, type Codec, type Infer } from '../codec/codec.ts'
 import type { Ext } from '../codec/collections.ts'
 import { key, ppm, text, within, uint } from '../codec/primitives.ts'
 import { policyTags } from './statement-body.ts'
 
-/** A decoded policy extension. An unreadable one holds the release. */
+/** A decoded policy extension. `none` if it is absent, `unreadable` if it cannot be decoded. */
 export type ExtensionValue<T> = T | 'none' | 'unreadable'
 
 /** The maximum total voting weight of a network. */

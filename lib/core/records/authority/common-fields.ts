@@ -1,9 +1,17 @@
-/** Fields shared by several statement bodies. */
+/**
+ * Binary codecs of fields that several signed statements share. A trust is the signed list of a network's
+ * keys.
+ */
+
 import { unreachable } from '../../base/assert.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { struct, type Codec, type Infer } from '../codec/codec.ts'
 import { id, ms, uint, within } from '../codec/primitives.ts'
 
+/**
+ * The oldest release that nodes may install or return to. A release or an abort can set it. `self` is the
+ * release that the statement is about, and `none` sets no floor.
+ */
 export type Floor =
   | { readonly tag: 'none' }
   | { readonly tag: 'self' }

@@ -1,3 +1,9 @@
+/**
+ * The binary format of a control statement, with which the signers steer one release's rollout. Abort ends
+ * it, and widen opens a later stage. A resume lifts pauses and brakes (one signer's temporary block). `ext`
+ * holds optional tagged additions, which older nodes may not know.
+ */
+
 import { authorityBytesMax } from '../../base/limits.ts'
 import {
   refine,
@@ -55,7 +61,7 @@ export const [encodeControl, decodeControl] = encodeAndDecode('control', control
 
 /** A pause with this extension retires its release's channel. Older nodes see only the pause. */
 export const retirementTag = 144
-/** An empty extension of a resume. Older nodes ignore it, and only hold a rollout for error output. */
+/** An empty extension of a resume. Older nodes ignore it; on them, error output only blocks a rollout. */
 const acceptedOutputTag = 145
 
 export const acceptedOutput: Ext = { tag: acceptedOutputTag, bytes: new Uint8Array(0) }
@@ -68,12 +74,17 @@ export function acceptsErrorOutput(value: Pick<Control, 'ext'>): boolean {
 /** An empty extension of a widen that was signed while a node blocked the rollout. */
 export const acceptedGuesses: Ext = { tag: 146, bytes: new Uint8Array(0) }
 
-/** Whether the signers have accepted the release's idle workers and lines about failures. */
+/**
+ * Whether the signers accept the release despite uncertain symptoms: idle workers, lines such as "failed".
+ */
 export function acceptsGuesses(value: Pick<Control, 'ext'>): boolean {
   return value.ext.some(({ tag }) => tag === acceptedGuesses.tag)
 }
 
-/** It repeats what a new home needs of the dropped releases, so that no number is used again. */
+/**
+ * The last counters of a retired channel. Its releases are dropped, so a publisher that starts with an empty
+ * home reads the counters here, and uses no number again.
+ */
 export type Retirement = Infer<typeof retirement>
 const retirement = struct({ channel: name, epoch: uint, seq: u32, nextDraw: u32 })
 

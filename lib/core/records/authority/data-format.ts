@@ -1,7 +1,9 @@
 /**
- * The extension in which a release states the format of the app's data. With it, a node can plan its
- * upgrades before it downloads anything.
+ * The extension in which a release states the format of the app's data. With it, a node can plan its upgrades
+ * before it downloads anything. A schema is the number of a format. A one-way release converts the data, so a
+ * node cannot go back from it.
  */
+
 import { encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import type { Ext } from '../codec/collections.ts'
 import { bool, uint } from '../codec/primitives.ts'
@@ -12,7 +14,7 @@ import type { Release } from './release.ts'
 /** Not critical: older nodes ignore it. */
 export const dataFormatTag = 132
 
-/** The first version that knows `state.oneWay`, and finds its way through several releases. */
+/** The first version of Upswell that knows `state.oneWay` and can upgrade through intermediate releases. */
 export const oneWaySince = '0.31.0'
 
 export type DataFormat = Infer<typeof dataFormat>
@@ -62,7 +64,7 @@ export function readsSchema({ schema, from }: SchemaReader, data: number): boole
 
 /** Whether a node that has started a release of format `later` cannot return to one of `earlier`. */
 export function preventsReturn(later: DataFormat | null, earlier: DataFormat | null): boolean {
-  // A return runs no migration.
+  // A rollback runs no migration, so the earlier release reads only its own schema.
   const reader = { schema: earlier?.schema ?? null, from: [] }
   return later?.isOneWay === true && readsSchema(reader, later.schema) !== true
 }

@@ -1,3 +1,9 @@
+/**
+ * The binary format of an era statement. An era is a change of the app's behaviour that all nodes make
+ * together, at a signed time or counter value, like a hard fork. A census, the hourly sample of what the
+ * fleet runs, shows whether the share `thresholdPpm` supports it; `onShort` says what happens if not.
+ */
+
 import { authorityBytesMax } from '../../base/limits.ts'
 import { HOUR } from '../../base/units.ts'
 import { refine, struct, encodeAndDecode, type Fail, type Infer } from '../codec/codec.ts'
@@ -5,13 +11,12 @@ import { ext } from '../codec/collections.ts'
 import { ms, name, oneOf, ppm, text, u32, u8, uint, within } from '../codec/primitives.ts'
 import { head } from './common-fields.ts'
 
-/** Announcement, date or cancellation of an era. */
 export type Era = Infer<typeof fields>
 const fields = struct({
   head,
   action: oneOf(['announce', 'date', 'cancel'], 'UNSUPPORTED', 1),
   name,
-  /** 0 to 31, in `eraBits` of a census. */
+  /** The bit in a census's `eraBits` with which a node says that it supports this era. */
   bit: within(u8, { min: 0, max: 31 }),
   /** Increases with each statement about the same era. */
   seq: within(u32, { min: 1 }),
@@ -20,7 +25,6 @@ const fields = struct({
   counter: text(32),
   /** Unix ms or a value of the counter; 0 unless this is a date. */
   at: uint,
-  /** At least 72 h. */
   noticeMs: within(ms, { min: 72 * HOUR }),
   thresholdPpm: ppm,
   /** Hourly censuses in a row that must reach the threshold. */

@@ -1,13 +1,14 @@
-/** The invite extension that tells a new node how to reach the network. */
+/** The optional part of an invite (the signed permission to join) that gives a new node addresses to dial. */
+
 import { encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { inOrder, opt, type Ext } from '../codec/collections.ts'
 import { text } from '../codec/primitives.ts'
 import { readPolicyExtension } from './approval-extensions.ts'
 import type { Invite } from './membership.ts'
 
-/** Not critical, so 0.2.0+253e776 accepts the invite and ignores the addresses. */
+/** Tags from 128 are not critical: a version that does not know them still accepts the invite. */
 const TAG = 128
-/** A list of its own, because a node before 0.14.0 does not start with such a peer. */
+/** TCP peers have a separate tag, because a node before 0.14.0 fails to start with such an address. */
 const TCP_TAG = 129
 export const inviteAddressesMax = 16
 const addressList = inOrder(inviteAddressesMax, text(330))

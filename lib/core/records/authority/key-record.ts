@@ -1,4 +1,9 @@
-/** The key record of a private network, and the statements that carry it in parts. */
+/**
+ * The format of the key record, which distributes the secret of the group key to which a private network's
+ * releases are encrypted. It holds that secret in encrypted boxes for each signer and for each invite's
+ * unrevoked slots (one slot per node). An enroller, whose key issues invites, publishes it in parts.
+ */
+
 import { alloc, concat, isZero } from '../../base/bytes.ts'
 import { orNull } from '../../base/errors.ts'
 import { authorityBytesMax } from '../../base/limits.ts'
@@ -15,7 +20,7 @@ import { blob, fixed, id, key, name, u16, u32, u8, within } from '../codec/primi
 import { readPolicyExtension } from './approval-extensions.ts'
 import { head } from './common-fields.ts'
 
-/** Not critical, so older nodes ignore it. */
+/** The statement type of a part. Older nodes ignore types from 128. */
 export const keyPartType = 128
 export const keyPartBytes = 12_000
 export const keyPartsMax = 32
@@ -52,7 +57,10 @@ const inviteEntry = refine(
     enrol: key,
     slots: within(u16, { min: 1 }),
     revoked: list(65_535, u16),
-    /** The group secret, once for each tree node that covers the other slots. */
+    /**
+     * The group secret, boxed to each node of the invite's key tree that is needed to cover the unrevoked
+     * slots.
+     */
     boxes: inOrder(32_768, secretBox)
   }),
   ({ slots, revoked }, fail) => {
@@ -106,7 +114,7 @@ export const [encodeKeyRecord, decodeKeyRecord] = encodeAndDecode(
   recordBytesMax
 )
 
-/** Several exist only if two enrollers each created one before they heard of the other. */
+/** The most secrets per channel. Several exist only if two enrollers created one at the same time. */
 export const channelSeedsMax = 4
 /** An invite's extension, not critical. */
 const inviteChannelsTag = 130
@@ -121,7 +129,10 @@ const channelKeys = struct({
   invites: inOrder(2_048, struct({ channels, box: secrets }))
 })
 
-/** They take the place of enrollers with invalid keys, which older versions pass over. */
+/**
+ * Adds the keys for each channel's variables, as `enrollers` entries with invalid keys, which older versions
+ * skip.
+ */
 export function withChannelKeys(record: KeyRecord, value: ChannelKeys): KeyRecord {
   const whole = encodeWhole(channelKeys, value, 'channel keys')
   const parts = Array.from(

@@ -1,4 +1,9 @@
-/** Invites and certificates, which together prove that a node is a member of a network. */
+/**
+ * The formats of invites and certificates, which together prove that a node is a member of a network. An
+ * enrol key, which the network lists as allowed to invite, signs an invite with a number of slots, one per
+ * node. The invite's own key then signs a certificate that assigns a slot to a node's key.
+ */
+
 import { concat, copy, equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { membershipBytesMax } from '../../base/limits.ts'

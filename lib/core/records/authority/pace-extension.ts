@@ -1,4 +1,9 @@
-/** The extensions that set a rollout's pace. They are not critical. */
+/**
+ * Reads and sets the optional flags and values (extensions) of a release's policy that affect how fast it
+ * rolls out. Older nodes ignore them. A rollout proceeds in stages, each of which is observed for a bake time
+ * before it widens to the next. A node's turn is the time from which it may install the release.
+ */
+
 import { encodeWhole } from '../codec/codec.ts'
 import type { Ext } from '../codec/collections.ts'
 import { ms } from '../codec/primitives.ts'
@@ -11,7 +16,7 @@ export function isPaced({ ext }: Pick<Policy, 'ext'>): boolean {
   return hasTag(ext, policyTags.pace)
 }
 
-/** Older nodes ignore it and wait for the signed bakes. */
+/** Older nodes ignore the flag, and wait for each stage's full bake time. */
 export function withPace(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.pace)
 }
@@ -43,7 +48,7 @@ export function withIntermittent(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.intermittent)
 }
 
-/** Whether failures in an open network hold the rollout until the signers act. */
+/** Whether failures block the rollout until the signers act, in a network without invites. */
 export function hasLastingBlock({ ext }: Pick<Policy, 'ext'>): boolean {
   return hasTag(ext, policyTags.lastingHold)
 }
@@ -103,7 +108,7 @@ export function withFirstStage(ext: readonly Ext[], leastMs: number): readonly E
   return withTag(ext, policyTags.firstStage, encodeWhole(ms, leastMs, 'firstStage'))
 }
 
-/** Whether the channel has members that come and go, which the census forgets within hours. */
+/** Whether the channel has members that are often offline, which the hourly count of nodes soon misses. */
 export function hasTesters({ ext }: Pick<Policy, 'ext'>): boolean {
   return hasTag(ext, policyTags.testers)
 }

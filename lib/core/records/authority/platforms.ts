@@ -1,4 +1,8 @@
-/** Which of a release's artifacts a platform uses. */
+/**
+ * Selects a release's artifacts for a platform. An artifact is one tree of files, stored in cores
+ * (hypercores).
+ */
+
 import type { Artifact, CoreRef } from './release.ts'
 
 /** The platform of data and of portable programs. */

@@ -1,7 +1,9 @@
 /**
- * Extensions of a release's plan: the period over which followers upgrade, the division of a fleet into
- * strata, and the kinds of finding that the author accepts.
+ * Three optional parts of a release's rollout policy: the period over which followers (nodes without an
+ * invite) upgrade after the members; the strata, which are groups of nodes, chosen by label selectors, that
+ * are judged separately; and the findings (symptoms in the new version) that the author accepts.
  */
+
 import type { Bytes } from '../../base/bytes.ts'
 import { encodeWhole, refine, type Codec } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'

@@ -1,4 +1,9 @@
-/** The binary format of a release's rollout policy. */
+/**
+ * The binary format of a release's rollout policy. `plan` lists the stages: each upgrades a share of the
+ * nodes (canaries) and compares them with others (baseline) for a bake time. `gate` sets the statistical test
+ * for that. A `small` plan upgrades a few nodes at a time instead. `Ppm` is parts per million.
+ */
+
 import { releaseBytesMax } from '../../base/limits.ts'
 import { MINUTE } from '../../base/units.ts'
 import {
@@ -25,7 +30,7 @@ import {
   within
 } from '../codec/primitives.ts'
 
-/** The error for unknown enum values. Nodes hold such a release rather than guess. */
+/** The error for unknown enum values. Nodes do not install such a release, rather than guess. */
 const INVALID = 'POLICY_INVALID'
 const flag = oneOf<boolean>([false, true], INVALID)
 const upTo = (max: number): Codec<number> => within(u8, { min: 0, max, code: INVALID })
@@ -37,10 +42,10 @@ const stage = struct({
   population: upTo(1),
   sharePpm: ppm,
   bakeMs: ms,
-  /** How many nodes of each arm report. */
+  /** The most canaries and baseline nodes that send reports. */
   maxCanaries: uint,
   maxBaseline: uint,
-  /** The quotas: how many must have enrolled before the bake starts. */
+  /** How many of each must have joined the stage before its bake time starts. */
   minCanaries: uint,
   minBaseline: uint,
   /** 0 none, 1 a quorum `widen`, 2 each operator's `apply`. */
@@ -61,7 +66,7 @@ const window = struct({
 export type Waypoint = Infer<typeof waypoint>
 const waypoint = struct({ release: id, reason: note(64) })
 
-/** An (epoch, seq) order bound. */
+/** A position in the order of releases: by the network's epoch counter, then by the channel's `seq`. */
 export type OrderBound = Infer<typeof bound>
 const bound = struct({ epoch: uint, seq: u32 })
 
@@ -78,7 +83,7 @@ const mode = struct({
 
 const plan = refine(
   struct({
-    /** Fleet size from the census when the plan was compiled. */
+    /** The estimated number of nodes when the plan was compiled. */
     nodes: uint,
     small: flag,
     /** Members when proposed, plan `small` only, else 0. */

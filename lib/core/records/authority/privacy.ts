@@ -1,4 +1,9 @@
-/** The extensions that mark a trust or a release as private. See spec/private-releases.md. */
+/**
+ * The extensions that mark a trust (a network's signed list of keys) or a release as private. A private
+ * release's files are in encrypted cores (hypercores). Its envelope holds their keys, sealed to a group key
+ * whose secret the members and signers have. See spec/private-releases.md.
+ */
+
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { decodeWhole, encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'

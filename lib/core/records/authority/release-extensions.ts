@@ -1,7 +1,9 @@
 /**
- * The extensions of a release statement: the outcomes of earlier releases that its signers knew, the
- * nodes that may report on it, and what it requires of a machine.
+ * The extensions of a release statement: the outcomes of earlier releases that its signers knew, the nodes
+ * that may report on it, and what it requires of a machine. A release is in service if it is its channel's
+ * newest whose rollout has completed.
  */
+
 import type { Bytes } from '../../base/bytes.ts'
 import { channelsMax } from '../../base/limits.ts'
 import { encodeWhole, struct, type Infer } from '../codec/codec.ts'
@@ -10,8 +12,8 @@ import { id, text } from '../codec/primitives.ts'
 import type { Requirements } from '../ota-json/requirements.ts'
 import { readPolicyExtension } from './approval-extensions.ts'
 
-// The extension in which a release or a revocation names the outcomes that its author knew of.
-// Unlike verdicts, it survives the loss or revocation of every node.
+// A release or a revocation names the rollout outcomes that its author knew. Nodes sign outcomes too, but
+// their records can be lost or revoked with them.
 
 /** Not critical: older nodes ignore it. */
 export const inServiceTag = 129
@@ -36,8 +38,8 @@ export function inServiceOf({ ext }: { readonly ext: readonly Ext[] }): NamedOut
   return typeof found === 'string' ? none : found
 }
 
-// The extension in which a release that is planned for one node says which node that is. Nodes that
-// only have a mirror are never counted, and would each take the plan for their own.
+// A release that is planned for a single node names that node. Otherwise each node that only reads a mirror,
+// and so is never counted, would assume that it is that node.
 
 /** Not critical: older nodes ignore it. */
 export const reportersTag = 131

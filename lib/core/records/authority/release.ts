@@ -1,4 +1,9 @@
-/** The binary format of a release statement. */
+/**
+ * The binary format of a release statement: one version of an app, with its files and its rollout policy.
+ * Releases are ordered by `epoch` (a network-wide counter), then by `seq`. Draw signers add committed random
+ * values to their signatures, from which the order of the nodes' upgrades is derived.
+ */
+
 import { releaseBytesMax } from '../../base/limits.ts'
 import { refine, struct, encodeAndDecode, type Fail, type Infer } from '../codec/codec.ts'
 import { ext, list, opt } from '../codec/collections.ts'

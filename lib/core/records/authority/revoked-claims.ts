@@ -1,4 +1,8 @@
-/** The extension in which a revoke ends a node's claim to a slot, but not the slot. */
+/**
+ * Each slot of an invite is meant for one node, but two nodes can hold certificates (claims) for the same
+ * slot. This extension of a revoke statement cancels one node's claim, and leaves the slot to the other.
+ */
+
 import { encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'
 import { key, u16 } from '../codec/primitives.ts'

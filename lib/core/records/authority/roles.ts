@@ -1,3 +1,9 @@
+/**
+ * The roles that a network's signed list of keys (its trust) assigns. `root` signs trusts, `release` signs
+ * releases, `brake` blocks a rollout, `beacon` signs periodic summaries of the current statements, `draw`
+ * adds randomness to the rollout order, `build` attests builds, and `enrol` issues invites.
+ */
+
 import type { Bytes } from '../../base/bytes.ts'
 
 /**

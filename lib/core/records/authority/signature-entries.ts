@@ -1,4 +1,9 @@
-/** Encodes, decodes and normalises the signature entries of a statement. */
+/**
+ * Encodes, decodes and normalises the signature entries of a statement. An entry is a public key and its
+ * signature. That of a draw signer, who contributes a random value to the rollout order, also has that value
+ * and its Merkle proof.
+ */
+
 import { compare, concat } from '../../base/bytes.ts'
 import { encodeAndDecode } from '../codec/codec.ts'
 import { entry as entryCodec, type Entry, type Signature } from './statement.ts'

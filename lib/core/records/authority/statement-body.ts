@@ -1,4 +1,9 @@
-/** Encodes and decodes the body of an authority statement according to its type. */
+/**
+ * Encodes and decodes the body of a signed statement, such as a release, according to its type. A body can
+ * have tagged extensions. Tags below 128 are critical: a node that does not know one must not act on the
+ * statement. A trust is the signed list of a network's keys.
+ */
+
 import { unreachable } from '../../base/assert.ts'
 import { equal, isZero, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'

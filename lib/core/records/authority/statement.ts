@@ -1,4 +1,8 @@
-/** The envelope of an authority statement: network, type, body and signatures. */
+/**
+ * The binary envelope of a statement (a record that a network's signers issue, such as a release): network,
+ * type, body and signatures. This file neither decodes the body nor verifies signatures.
+ */
+
 import { copy, type Bytes } from '../../base/bytes.ts'
 import {
   authorityBytesMax,
@@ -41,7 +45,9 @@ export const STATEMENT = {
   variables: 129
 } as const
 
-/** Alg 1: Ed25519, with a draw proof of 416 bytes where the signer is a named draw signer. */
+/**
+ * An Ed25519 signature. `proof` (416 bytes) is set if the signer adds a random value to the rollout order.
+ */
 export interface Signature {
   readonly key: Bytes
   readonly signature: Bytes

@@ -1,7 +1,9 @@
 /**
- * The extensions of a trust statement. They say whose each feed is, and keep in force what keys signed
- * before they were rotated out: changes of variables, invites and revocations.
+ * Optional parts of a trust, the signed list of a network's keys. One says which signer owns each feed (a log
+ * of statements). The others list changes of variables, invites and revocations that stay in force although
+ * the key that signed them has been removed. An enrol key is one that issues and revokes invites.
  */
+
 import { alloc, concat, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { orNull } from '../../base/errors.ts'
 import { memoize } from '../../base/memoize.ts'
@@ -14,7 +16,7 @@ import { changeRefBytes } from './variables.ts'
 
 /** Not critical. Only publishers read it. */
 export const feedOwnersTag = 164
-/** Of all kinds, in one trust. */
+/** The most extensions, of all kinds, in one trust. */
 const extensionsMax = 16
 const keyBytes = 32
 
@@ -46,7 +48,7 @@ export function withFeedOwners(trust: Trust, added: readonly FeedOwner[]): Trust
 export const keptChangesTags = Array.from({ length: 8 }, (_, index) => 156 + index)
 const refsPerTag = 1_024 / changeRefBytes
 
-/** The references, in hex. */
+/** The id prefixes, in hex, of the changes of variables that stay in force. */
 export function keptChangesOf({ ext }: Pick<Trust, 'ext'>): ReadonlySet<string> {
   return decodeChanges(ext)
 }
@@ -73,7 +75,10 @@ const decodeChanges = memoize((ext: readonly Ext[]): ReadonlySet<string> => {
 export const keptInvitesTags = Array.from({ length: 12 }, (_, index) => 144 + index)
 const invitesBytesMax = partBytes * keptInvitesTags.length
 
-/** An invite with its revocations, whose statements end with the key that signed them. */
+/**
+ * An invite that stays valid. Its revocations are copied here, since they lapse with the key that signed
+ * them.
+ */
 export type KeptInvite = Infer<typeof keptInvite>
 const keptInvite = struct({
   invite: key,
@@ -118,14 +123,14 @@ const decodeInvites = memoize((ext: readonly Ext[]): readonly RotatedKey[] => {
 export const keptRevocationsTags = Array.from({ length: 8 }, (_, index) => 165 + index)
 const revocationsBytesMax = partBytes * keptRevocationsTags.length
 
-/** This empty extension marks a revoke that a command has signed by itself, to keep a former key's. */
+/** Marks a revoke that a command signed automatically, to repeat the revocations of a removed key. */
 export const repeatTag = 131
 
 export type KeptRevocations = Infer<typeof keptRevocations>
 const keptRevocations = struct({
   /** The enrol keys that this trust removes together with their revocations. */
   dropped: list(256, key),
-  /** Invites and slots, as in a merged revoke. */
+  /** The revoked invites and slots (one slot per node), encoded as in a merged revoke. */
   entries: blob(revocationsBytesMax),
   claims: list(4_096, slotClaim)
 })

@@ -1,4 +1,8 @@
-/** A change of a channel's environment variables. See spec/variables.md. */
+/**
+ * The binary format of a signed change of a channel's environment variables. The names are readable, and the
+ * values are encrypted in `sealed`. Nodes try a change, which then passes or fails. See spec/variables.md.
+ */
+
 import { authorityBytesMax, envFileVariablesMax } from '../../base/limits.ts'
 import { encodeAndDecode, refine, struct, type Infer } from '../codec/codec.ts'
 import { ext, inOrder, list, type Ext } from '../codec/collections.ts'
@@ -7,7 +11,7 @@ import { head } from './common-fields.ts'
 
 /** Changes refer to each other by this many bytes of their ids. */
 export const changeRefBytes = 16
-/** Above the variables of a channel, which may each have a change of their own. */
+/** More than a channel can have variables, since each variable may come from a different change. */
 const earlierChangesMax = 224
 
 /** An empty extension: the change has passed without a trial. Older nodes ignore it. */

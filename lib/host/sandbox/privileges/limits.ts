@@ -24,7 +24,7 @@ export interface ConfinementSupport {
   readonly codeRangeBytes: number
   /** The umask that a child would inherit; null if unknown. */
   readonly umask?: number | null
-  /** Whether the hard limit on file locks leaves room for a process tag. */
+  /** Whether file locks have no hard limit, so that the soft limit can hold a number that tags a process. */
   readonly canTag?: boolean
 }
 

@@ -114,7 +114,10 @@ function privilegeHint({ home }: Deps, { privileged }: Activate, isAllowed: bool
   return `; if it needs root, run the node as root, or use sudo and list the command under [app] allowActivate in ${file}`
 }
 
-/** Without an app user, every command of a release has those privileges anyway. */
+/**
+ * The fault if the operator has not allowed `command` to run with the daemon's privileges; else null.
+ * Without a separate app user, every command of a release has those privileges anyway.
+ */
 export function checkPrivilege(
   command: string,
   { user, path: home }: Home,
