@@ -1,3 +1,7 @@
+/**
+ * A fast BLAKE2b for many short inputs. Its compression function is assembled here as a WebAssembly module.
+ */
+
 import { assert } from '../base/assert.ts'
 import { alloc, type Bytes } from '../base/bytes.ts'
 

@@ -1,4 +1,8 @@
-/** Verifies the messages that signers exchange about open requests. */
+/**
+ * Verifies the messages with which signers ask each other for signatures over the network. Each is signed by
+ * a delegate key, which a signer's real key has authorized. Also hashes process names for requests for logs.
+ */
+
 import { fromText, type Bytes } from '../base/bytes.ts'
 import {
   delegationInput,
@@ -15,7 +19,7 @@ import { verify, type KeyPair } from './keys.ts'
 export interface Delegate {
   readonly pair: KeyPair
   readonly delegation: Delegation
-  /** Set for an enrol key. Nodes before 0.34.0 admit only peers that have a membership. */
+  /** Set for a key that may issue invites. Nodes before 0.34.0 admit only peers that have a membership. */
   readonly membership: Bytes | null
 }
 

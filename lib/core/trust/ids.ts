@@ -1,4 +1,8 @@
-/** Content-derived ids of statements, networks and evidence. */
+/**
+ * Ids, as hashes of the content, of signed statements, networks and evidence (records such as nodes'
+ * reports). A network's id is that of trust 1, its first signed list of keys.
+ */
+
 import { alloc, type Bytes } from '../base/bytes.ts'
 import { encodeCanonical, STATEMENT, type Statement } from '../records/authority/statement.ts'
 import type { Evidence } from '../records/evidence/types.ts'

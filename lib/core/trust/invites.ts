@@ -1,4 +1,8 @@
-/** Validates invite files and issues a node's membership from one. */
+/**
+ * Validates an invite file, and uses its secret to sign a certificate that gives a node one of the invite's
+ * slots. That makes the node a member. An enrol key is a key that may issue invites.
+ */
+
 import { equal, type Bytes } from '../base/bytes.ts'
 import { DelegatingError, OtaError } from '../base/errors.ts'
 import type { Random } from '../base/ports.ts'

@@ -1,9 +1,13 @@
+/**
+ * Formats and parses the join string, the text with which a peer finds and verifies a network. Its optional
+ * checkpoint names the oldest trust (version of the network's signed list of keys) that the peer accepts.
+ */
+
 import type { Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Checkpoint } from './state/chain.ts'
 import { fromZ32, toZ32 } from './z32.ts'
 
-/** A parsed join string: the network id and, optionally, the minimum trust to accept. */
 export interface Join {
   readonly network: Bytes
   readonly checkpoint: Checkpoint | null

@@ -1,4 +1,8 @@
-/** Verifies a node's membership: an invite, and a certificate for one of its slots. */
+/**
+ * Verifies a node's membership. An enrol key, listed in the trust (the network's signed list of keys), signs
+ * an invite with a number of slots. The invite's key signs a certificate that gives one slot to the node.
+ */
+
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/error-codes.ts'
 import { MINUTE } from '../base/units.ts'
@@ -85,7 +89,7 @@ export function checkMembershipTerms(
   return { ...refused('NOT_ELIGIBLE', `slot ${slot} of the invite is revoked`), isRevoked: true }
 }
 
-/** Whether it was valid, and no longer is. A joining node may have yet to get the trust that lists its enrol key. */
+/** Whether the membership was valid and no longer is. False if the node may just lack a newer trust. */
 export function hasMembershipEnded(trustState: TrustState, membership: Membership): boolean {
   const isKnown = trustState.trusts.some(({ body }) => isInviteOf(body, membership.invite))
   return isKnown && checkMembershipTerms(trustState, membership)?.code === 'NOT_ELIGIBLE'

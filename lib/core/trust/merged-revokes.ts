@@ -1,7 +1,9 @@
 /**
- * A merged revoke repeats the content of up to 1,024 other revokes, which nodes then drop. Whether
+ * A revoke is a signed statement that ends an invite, or some of its slots (one slot per node). A merged
+ * revoke repeats the content of up to 1,024 others in a sorted list, so that nodes can drop those. Whether
  * one revoke replaces another follows from their content alone, so no revocation can be lost.
  */
+
 import { compare, concat, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { memoize } from '../base/memoize.ts'
 import { joinExtension, splitExtension, type Ext } from '../records/codec/collections.ts'
@@ -13,11 +15,11 @@ import type { KnownRevoke } from './state/known-statement.ts'
 export const mergedRevokeTags = Array.from({ length: 10 }, (_, index) => 144 + index)
 export const mergedEntriesMax = 1_024
 
-/** Only an enroller can make a valid invite, so a collision can at worst revoke one more. */
+/** Entries hold this much of an invite's key. A collision needs a valid invite, and only revokes one more. */
 const prefixBytes = 8
 /** The start of an invite's key, and a slot as a big-endian u16. */
 const entryBytes = prefixBytes + 2
-/** No invite has this slot. */
+/** The slot number that stands for the whole invite. No invite has a slot this high. */
 const wholeInvite = 0xffff
 
 type Revoked = Pick<Revoke, 'invite' | 'slots' | 'ext'>
@@ -104,7 +106,10 @@ export function replaces(merged: KnownRevoke, other: KnownRevoke): boolean {
   return compare(merged.id, other.id) < 0 || !covers(other, merged)
 }
 
-/** It needs the same signers too, since a revoke ends with the role of its last signer. */
+/**
+ * Whether the first revoke includes all of `other`. It needs the same signers, as a revoke lapses with
+ * theirs.
+ */
 function covers({ body, signers }: KnownRevoke, other: KnownRevoke): boolean {
   if (!isMerged(body) || revokedClaimsOf(other.body).length > 0) return false
   if (!other.signers.every((key) => signers.some((own) => equal(own, key)))) return false

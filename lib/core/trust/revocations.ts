@@ -1,4 +1,10 @@
-/** Decides which invites, slots and certificates have ended. */
+/**
+ * Decides whether an invite, one of its slots (one per node) or one node's certificate is revoked.
+ * Revocations come from revoke statements, signed by an enrol key (one that may issue invites), and from the
+ * trust (the network's signed list of keys), which carries over the invites and revocations of removed enrol
+ * keys.
+ */
+
 import { concat, equal, toHex, type Bytes } from '../base/bytes.ts'
 import {
   keptRevocationsOf,

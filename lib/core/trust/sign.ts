@@ -1,4 +1,8 @@
-/** Signs statements, and signs and verifies evidence. */
+/**
+ * Signs statements (records that need a quorum of signers, such as releases), and signs and verifies evidence
+ * (records that one key signs, such as a node's report).
+ */
+
 import type { Bytes } from '../base/bytes.ts'
 import { encodeEntry } from '../records/authority/signature-entries.ts'
 import type { Entry } from '../records/authority/statement.ts'
@@ -7,8 +11,8 @@ import type { Evidence, EvidenceDraft } from '../records/evidence/types.ts'
 import { sign, verify, type KeyPair } from './keys.ts'
 
 /**
- * Creates a signature entry over the canonical bytes themselves, not their hash. A draw signer also
- * attaches the proof of its one-time value.
+ * Signs the canonical bytes themselves, not their hash. A signer who contributes a random value to the
+ * rollout order passes the `proof` of that value.
  */
 export function signStatement(canonical: Bytes, pair: KeyPair, proof: Bytes | null = null): Entry {
   return encodeEntry({ key: pair.key, signature: sign(canonical, pair), proof })

@@ -1,3 +1,8 @@
+/**
+ * An invite has a fixed number of slots, each of which makes one node a member. A node claims a slot with a
+ * certificate (its membership). The trust state says which invites are valid or revoked.
+ */
+
 import { compare, equal, toHex, type Bytes } from '../base/bytes.ts'
 import type { Invite, Membership } from '../records/authority/membership.ts'
 import type { TrustState } from './state/trust-state.ts'
@@ -16,7 +21,7 @@ export type SlotClaimResult =
   | { readonly tag: 'clash'; readonly slotId: string; readonly proof: readonly Membership[] }
   | MembershipRefusal
 
-/** Two claims already disable a slot, so further ones are stored only once a node has moved. */
+/** Two live claims disable a slot. More are stored, up to `maxClaims`, only once a rival has another slot. */
 const maxRivals = 2
 const maxClaims = 8
 /** How many collisions in a row, each at the slot that a node moved to, are resolved. */

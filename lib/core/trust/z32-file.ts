@@ -45,7 +45,7 @@ export async function readInvite(disk: Disk, path: string): Promise<InviteFile> 
   return decodeInviteFile(await readLineFile(disk, path))
 }
 
-/** Returns the network and checkpoint embedded in an invite. */
+/** The invite's network, and the version of its list of keys from which a new node starts. */
 export function joinOfInvite({ invite, join: { version, trustId } }: InviteFile): Join {
   return { network: invite.network, checkpoint: { version, id: trustId } }
 }

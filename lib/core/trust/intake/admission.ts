@@ -1,3 +1,9 @@
+/**
+ * Takes signed statements into a node's trust state (its statements, and which are in force): verifies and
+ * merges signatures, enforces limits, and drops what has become redundant. A trust is one version of the
+ * network's list of keys. A statement is pending while it lacks signatures. The ledger is the mutable state.
+ */
+
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { lowerBound } from '../../base/collections.ts'
 import type { Code } from '../../base/error-codes.ts'

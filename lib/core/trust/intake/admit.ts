@@ -1,3 +1,9 @@
+/**
+ * The entry point for adding one signed statement, such as a release, to a node's trust state: the statements
+ * that it stores, and which are in force. A trust is one version of the network's list of keys and
+ * thresholds.
+ */
+
 import { toHex } from '../../base/bytes.ts'
 import type { Statement } from '../../records/authority/statement.ts'
 import type { TrustState } from '../state/trust-state.ts'

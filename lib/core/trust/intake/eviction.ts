@@ -1,4 +1,10 @@
-/** Storage limits for statements that have reached their quorum. */
+/**
+ * Decides which old signed statements a node drops when it has too many, and which it stops passing on. A
+ * trust is a version of the list of keys. A refusal is a pause or abort, in force until a resume lifts it. A
+ * floor is the oldest release that nodes may run. The release in service is the newest whose rollout
+ * completed.
+ */
+
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import {
   authoritySetBytesMax,
@@ -189,7 +195,8 @@ function protectedReleases(trustState: TrustState): ReadonlySet<string> {
   })
   for (const channel of new Set(trustState.releases.map(({ body }) => body.channel)))
     for (const hex of pathStatements(trustState, channel)) needed.add(hex)
-  // A new home takes the next draw number from it.
+  // A publisher that starts with no state derives the next draw number (index of random values) from this
+  // release.
   const lastDraw = draws.get(Math.max(...draws.keys()))
   return lastDraw === undefined ? needed : needed.add(lastDraw)
 }
@@ -343,7 +350,7 @@ export function issuedMs(parsed: ParsedStatement): number {
   return parsed.tag === 'trust' ? parsed.known.body.issuedMs : parsed.known.body.head.issuedMs
 }
 
-/** The release in service, and those to which rollbacks would return. */
+/** This many completed releases are still passed on: the one in service, and targets of rollbacks. */
 const servedKept = 4
 
 /**

@@ -1,3 +1,8 @@
+/**
+ * The first step in accepting a signed statement: checks that it belongs to this network, and decodes it. A
+ * trust is the statement that lists the network's keys; the hash of the first one is the network's id.
+ */
+
 import { equal, isZero, toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import { decodeBody } from '../../records/authority/statement-body.ts'

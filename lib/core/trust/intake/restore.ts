@@ -1,3 +1,9 @@
+/**
+ * Rebuilds a node's trust state (its signed statements, and which are in force) from storage. It first
+ * verifies the chain of trusts, the versions of the network's list of keys, and then the other statements
+ * against it.
+ */
+
 import { toHex } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { keyPartType } from '../../records/authority/key-record.ts'

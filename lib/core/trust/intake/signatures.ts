@@ -1,4 +1,9 @@
-/** Verifies incoming signatures and merges them with those already held. */
+/**
+ * Verifies a statement's incoming signatures and merges them with those already stored. A trust is one
+ * version of the network's list of keys and roles. A draw signer adds a random value for the rollout order to
+ * its signature, with a Merkle proof against a root in the trust.
+ */
+
 import { copy, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { memoize } from '../../base/memoize.ts'
 import {

@@ -1,4 +1,9 @@
-/** Verifies statement files without network access. */
+/**
+ * Checks, without a network, whether the signatures in one statement's file would make a node accept it. A
+ * trust is one version of the network's list of keys, and the quorum is the number of signatures that it
+ * requires.
+ */
+
 import { isZero, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import { isOtaError, attempt } from '../../base/errors.ts'

@@ -1,8 +1,9 @@
 /**
- * The keys that separate the variables of channels. One seed yields the key of every channel. An
- * invite that is limited to some channels gets only their keys, and a node keeps only those of its
- * own channel. Revocation is left to the group key.
+ * The keys that keep one channel's environment variables from the nodes of other channels. One seed yields
+ * every channel's key. The key record (the statement that distributes decryption keys) encrypts them to the
+ * root of each invite's key tree. A node then keeps only its own channel's keys, and erases that root.
  */
+
 import { concat, equal, fromText, toHex, type Bytes } from '../../base/bytes.ts'
 import {
   channelKeysOf,

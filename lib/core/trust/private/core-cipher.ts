@@ -1,4 +1,8 @@
-/** Encrypts the blocks of a private release's cores. The signed core key authenticates them. */
+/**
+ * Encrypts and decrypts the blocks of a private release's cores (hypercores, the logs that store its files).
+ * The cipher needs no authentication: the signed release names each core by a key that commits to its blocks.
+ */
+
 import { fromText, type Bytes } from '../../base/bytes.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import { hash } from '../hash.ts'

@@ -1,4 +1,9 @@
-/** Decides whether the newest key record may still be used to encrypt a release. */
+/**
+ * Decides whether the group key, to which private releases are encrypted, is still safe to use. A key record
+ * gives its secret to the signers and to each invite's slots (one per node). The key is stale if a removed
+ * signer or revoked node can read it, or if the newest record leaves out a valid invite.
+ */
+
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { keptRevocationsOf } from '../../records/authority/trust-extensions.ts'
 import type { InviteEntry, KeyRecord } from '../../records/authority/key-record.ts'
@@ -46,7 +51,7 @@ export function currentGroup(
   return { tag: 'usable', author: newest.author, record }
 }
 
-/** The hex keys of the invites whose nodes may have erased the key of their tree's root. */
+/** The hex keys of the invites whose nodes may have erased the root of the invite's key tree. */
 export function rootlessInvites(records: readonly HeldRecord[]): ReadonlySet<string> {
   const entries = records.flatMap(({ read }) => read()?.invites ?? [])
   return new Set(entries.filter((entry) => !needsRoot(entry)).map(({ invite }) => toHex(invite)))

@@ -1,4 +1,10 @@
-/** Finds the invites whose key trees a former enroller was given, and so can still use. */
+/**
+ * Finds the invites through which a removed enroller (holder of a key that issues invites) can still decrypt
+ * private releases. Key records, which distribute the decryption key, give each enroller the secret key tree
+ * of every invite. So an invite is exposed if it existed under a trust (list of keys) that listed that
+ * enroller.
+ */
+
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { rotatedKeysOf } from '../../records/authority/trust-extensions.ts'
 import { issueVersionsOf } from '../../records/authority/key-record.ts'
@@ -45,7 +51,7 @@ export function issueVersions(trustState: TrustState): (invite: Bytes, stated?: 
   }
 }
 
-/** With the last trust that listed it. A key that was rotated as planned does not count. */
+/** The last enroller to be removed, and the last trust that listed it. Planned key rotations do not count. */
 function newestFormerEnroller({
   trust,
   trusts

@@ -1,4 +1,9 @@
-/** Assembles key records from the statements that a node holds, and decides which to keep. */
+/**
+ * Reassembles key records from the parts that a node has stored, and decides which to keep. A key record
+ * distributes the key that decrypts private releases. Its author needs the role `enrol` (may issue invites)
+ * in the trust, the network's signed list of keys.
+ */
+
 import { compare, concat, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { orNull } from '../../base/errors.ts'
 import { memoize } from '../../base/memoize.ts'
@@ -14,7 +19,7 @@ import type { ParsedStatement } from '../state/known-statement.ts'
 import { hasKey } from '../state/quorum.ts'
 import type { TrustState } from '../state/trust-state.ts'
 
-/** A second record keeps the invites that a home with the same key has not seen yet. */
+/** Two, because two machines may share an enrol key, and each may list invites that the other lacks. */
 const recordsPerAuthor = 2
 
 export interface HeldRecord extends Pick<KeyPart, 'head' | 'author' | 'generation' | 'digest'> {

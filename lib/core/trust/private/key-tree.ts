@@ -1,7 +1,9 @@
 /**
- * The binary tree of keys over an invite's slots (complete subtree method). Node 1 is the root, the
- * children of node n are 2n and 2n + 1, and slot s is node 65,536 + s.
+ * The binary tree of keys over an invite's slots, one slot per member. A member has the keys on its path, so
+ * a secret can be encrypted to all unrevoked members with few keys (the complete subtree method). Node 1 is
+ * the root, the children of node n are 2n and 2n + 1, and slot s is node 65,536 + s.
  */
+
 import { concat, equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { orNull } from '../../base/errors.ts'
 import { decodeWhole, encodeWhole, struct, tagged, type Infer } from '../../records/codec/codec.ts'
@@ -50,13 +52,13 @@ export function cover(slots: number, revoked: readonly number[]): readonly numbe
   return below(rootNode, leaves)
 }
 
-/** The cover, and after a root its children, for the nodes that have erased the root's key. */
+/** The tree nodes to encrypt to: the cover, plus the root's children for members that have erased its key. */
 export function boxedNodes(slots: number, revoked: readonly number[]): readonly number[] {
   if (revoked.length > 0) return cover(slots, revoked)
   return slots > leaves / 2 ? [rootNode, 2, 3] : [rootNode, 2]
 }
 
-/** All that a node keeps. No seed can be derived from another. */
+/** The keys that a member stores. No seed can be derived from another. */
 export type SlotKeys = Infer<typeof fullKeys> | ChannelSlotKeys
 const fullKeys = tagged(
   'upswell/slot-keys/1',

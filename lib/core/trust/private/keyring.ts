@@ -1,3 +1,9 @@
+/**
+ * Decrypts private releases and variables on a node, and caches the results for releases. It uses the node's
+ * slot keys, which the node derived from its invite when it joined. A core is a hypercore with a release's
+ * files.
+ */
+
 import { toHex } from '../../base/bytes.ts'
 import { isOtaError, OtaError, attempt } from '../../base/errors.ts'
 import { isPrivate } from '../../records/authority/privacy.ts'
@@ -13,7 +19,6 @@ const noSlotKeys = 'the release is private and this node has no key: start it wi
 const notListed =
   'the release is private and no key record includes this node: it is revoked, or the signers must run "ota-publish rekey INVITE"'
 
-/** Opens private releases and variables with the keys of a node's slot. */
 export class Keyring {
   /** Replaced only by keys that open the same releases. */
   slotKeys: SlotKeys | null

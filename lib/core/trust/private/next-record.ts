@@ -1,4 +1,9 @@
-/** Drafts the next key record from the held ones. */
+/**
+ * Builds the next key record, which gives the secret of the group key (for private releases) to each signer
+ * and to each invite's unrevoked slots (one per node). It creates a new group key unless the author's own
+ * record is still valid, and passes on earlier keys. The author is an enroller, who may issue invites.
+ */
+
 import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError, orNull } from '../../base/errors.ts'
 import type { Random } from '../../base/ports.ts'
@@ -49,10 +54,10 @@ import {
 import { allChanges } from '../state/variable-changes.ts'
 import { channelPair, limitedInvites, openChannelKeys, sealChannelKeys } from './channel-boxes.ts'
 
-/** Groups kept without a known release, which may be on its way. */
+/** This many newest group keys are kept even if no known release uses them, as one may still arrive. */
 const recentGroups = 16
 const channelKeysShareMax = 0.95
-/** In a larger record, further invites get no boxes beyond their cover, which could make it overflow. */
+/** Above this many invites, further ones get only the boxes that they must have, so that the record fits. */
 export const rootlessInvitesMax = 512
 
 export interface RecordChange {
@@ -86,7 +91,7 @@ export function nextRecord(
   const held = heldRecords(trustState)
   const inForce = held.filter(({ isInForce }) => isInForce)
   const current = currentGroup(trustState, change.revoked)
-  // Only its author's newest record is sure to list everyone who has a group's secret.
+  // Keep the group key only if this author wrote the record: only then is every holder known to be listed.
   const isKept = current.tag === 'usable' && equal(current.author, author)
   const [kept] = isKept ? openGroupSecrets(current.record, reader) : []
   const secret = kept ?? random.fill(alloc(32))
@@ -119,7 +124,7 @@ export function nextRecord(
   const versions = content.invites.map(({ invite }) =>
     versionOf(invite, added.find((file) => equal(file.invite.invite, invite))?.join.version)
   )
-  // Under the first trust, no invite can be newer than a removal.
+  // These versions show which invites a removed enroller knew. Under the first trust none has been removed.
   const record = trust.body.version === 1 ? sealed : withIssueVersions(sealed, versions)
   const treeSeeds = content.invites.map(({ treeSeed }) => treeSeed)
   for (const bytes of [senderSeed, secret, ...known, ...treeSeeds]) wipe(bytes)
@@ -213,7 +218,7 @@ function slotReaders(record: KeyRecord, files: readonly InviteFile[]): readonly 
   })
 }
 
-/** Whether a kept invite or a known release is beyond `readers`, as after a rotation. */
+/** Whether `readers` cannot open some invite, release or variable, so that a replaced key is needed too. */
 export function needsFormerReader(trustState: TrustState, readers: readonly BoxPair[]): boolean {
   const records = heldRecords(trustState).flatMap(({ read }) => read() ?? [])
   const secrets = records.flatMap((one) => readers.flatMap((pair) => openGroupSecrets(one, pair)))

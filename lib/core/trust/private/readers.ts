@@ -1,4 +1,9 @@
-/** The keys with which signers decrypt, and the encryption of a message for all signers of a trust. */
+/**
+ * Derives the X25519 reader keys with which signers decrypt, and encrypts a message for all signers in a
+ * trust (the network's signed list of keys). An external signer's private key is outside Upswell, and can
+ * only sign.
+ */
+
 import { alloc, concat, fromText, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Random } from '../../base/ports.ts'
 import { listedReaderKey } from '../../records/authority/privacy.ts'

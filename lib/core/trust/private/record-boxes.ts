@@ -1,11 +1,17 @@
-/** Encrypts and decrypts the boxes of a key record. */
+/**
+ * Builds and opens a key record, which distributes the secret of the group key that decrypts private
+ * releases. The secret is encrypted (boxed) for each signer, and for a cover of each invite: the subtrees of
+ * its key tree that hold exactly the unrevoked slots (one per node). Enrollers, who issue invites, get the
+ * trees' seeds.
+ */
+
 import { concat, equal, type Bytes } from '../../base/bytes.ts'
 import type { InviteEntry, KeyRecord, ReaderBox } from '../../records/authority/key-record.ts'
 import { wipe } from '../secretbox.ts'
 import { box, boxPairFromSeed, openBox, type BoxPair } from './box.ts'
 import { boxedNodes, cover, nodeSeed, pathTo, type SlotKeys } from './key-tree.ts'
 
-/** The sender is used for one record, and each nonce for one message. */
+/** One nonce per kind of message. Constants are safe, because each record has a new sender key. */
 export const NONCE = { groupSecret: 0, treeSeeds: 1, earlierGroups: 2, channelKeys: 3 } as const
 
 /** A signer's reader key, or a node's slot keys. */
@@ -22,7 +28,10 @@ export interface RecordContent {
   readonly signers: readonly Bytes[]
   readonly enrollers: readonly Bytes[]
   readonly invites: readonly InviteSecret[]
-  /** Whether an invite gets no boxes beyond its cover, so that its nodes keep the root's key. */
+  /**
+   * Whether an invite gets no extra boxes for the root's children, so that its nodes must keep the root's
+   * key.
+   */
   readonly keepsRoot?: (invite: Bytes) => boolean
 }
 

@@ -1,4 +1,9 @@
-/** Seals the keys of a release into its envelope, and recovers them through the key records. */
+/**
+ * Seals the keys of a private release's cores (the hypercores with its files) into the release's envelope,
+ * and recovers them. The envelope is encrypted to the network's group key, whose secret a reader gets from a
+ * key record: a statement that holds the secret encrypted for each signer and member.
+ */
+
 import { concat, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import {

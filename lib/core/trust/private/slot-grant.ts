@@ -1,7 +1,9 @@
 /**
- * Gives a member a slot of another invite. The node gets only its own membership and slot keys, so
- * revoking it later works as if it had never been near the invite file.
+ * Moves a node to another invite without giving it the secret invite file. A grant, encrypted to the node,
+ * holds its certificate for one slot (place) of that invite, and the slot's decryption keys. The node can
+ * thus still be revoked alone.
  */
+
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { membershipBytesMax } from '../../base/limits.ts'

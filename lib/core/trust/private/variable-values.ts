@@ -1,4 +1,8 @@
-/** Encrypts and decrypts the values of a change of variables. */
+/**
+ * Encrypts and decrypts the values in a signed change of environment variables. They are sealed twice: to the
+ * channel's key, then to the network's group key, which is replaced when a reader is revoked.
+ */
+
 import { alloc, equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { orNull } from '../../base/errors.ts'
 import { authorityBytesMax, envFileVariablesMax } from '../../base/limits.ts'

@@ -1,4 +1,8 @@
-/** Tells from the statements alone which releases convert the app's data one way. For display. */
+/**
+ * Tells from the signed releases alone, for display, whether a release converts the app's data to a schema
+ * that the previous release cannot read. The release in service is the newest whose rollout has completed.
+ */
+
 import { equal } from '../../base/bytes.ts'
 import { dataFormatOf, preventsReturn } from '../../records/authority/data-format.ts'
 import { inServiceOf } from '../../records/authority/release-extensions.ts'

@@ -1,3 +1,9 @@
+/**
+ * Collects the proof that a rollout's order of nodes is random. Each draw signer has committed to one-time
+ * values with a Merkle tree (its anchor), whose root is in the network's list of keys, and reveals one per
+ * release.
+ */
+
 import { assert } from '../../base/assert.ts'
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'

@@ -1,7 +1,9 @@
 /**
- * Finds the older releases that a node may need on its way to the newest one. Peers keep their
- * statements, and seeders their files, so that a node can catch up after a long absence.
+ * Finds the older releases that a node may need on its way to the newest one. Peers keep their statements,
+ * and seeders their files, so that a node can catch up after a long absence. A release was in service if its
+ * rollout completed. A barrier is a release that a later one forbids to skip.
  */
+
 import { equal, toHex } from '../../base/bytes.ts'
 import { isAtLeast } from '../../base/parse.ts'
 import { dataFormatOf, oneWaySince } from '../../records/authority/data-format.ts'

@@ -1,6 +1,9 @@
 /**
- * Queries on whether a release may be installed: its quorum, pauses, aborts, floors and resumes.
+ * Queries on whether a release may be installed, and on who may send a node remote commands. A release needs
+ * enough signers of the trust, the network's list of keys. A refusal forbids it until a resume lifts that: a
+ * pause, an abort, or a floor (the oldest release that nodes may run). A widen opens a rollout's later stage.
  */
+
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { memoize } from '../../base/memoize.ts'
 import type { Floor } from '../../records/authority/common-fields.ts'
@@ -178,7 +181,7 @@ function floorRelease(trustState: TrustState, floor: Floor, self: Bytes): KnownR
   return findStoredRelease(trustState, floor.tag === 'self' ? self : floor.id)
 }
 
-/** Logs are for those who can read failure reports. */
+/** The roles that may send each remote command. `logs` has the roles that can also read failure reports. */
 export const remoteRoles: Readonly<Record<RemoteRequest['action'], readonly RoleName[]>> = {
   logs: ['root', 'release', 'enrol'],
   restart: ['root', 'release'],

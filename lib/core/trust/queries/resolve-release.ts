@@ -1,3 +1,5 @@
+/** Finds the release that a user has named by its label, such as `1.2.0`, or by the start of its id. */
+
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { KnownRelease } from '../state/known-statement.ts'

@@ -1,3 +1,9 @@
+/**
+ * Hashes the signed statements that currently matter, so that two peers can tell whether they have the same.
+ * A trust lists the network's keys, a control steers a rollout, an era schedules a fleet-wide change of
+ * behaviour, and a key record distributes decryption keys.
+ */
+
 import { alloc, compare, concat, fromText, toHex, u32le, type Bytes } from '../../base/bytes.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { hash } from '../hash.ts'

@@ -1,4 +1,8 @@
-/** Dates in the trust state: when the trust expires, and the latest date that a quorum has signed. */
+/**
+ * Warns before the trust (the network's signed list of keys) expires, and finds the latest date that enough
+ * current signers have signed, which is a lower bound for the node's clock.
+ */
+
 import { formatDuration } from '../../base/quantities.ts'
 import { DAY } from '../../base/units.ts'
 import { countSigners, hasQuorum } from '../state/quorum.ts'

@@ -1,4 +1,8 @@
-/** Follows the chain of trust statements to the newest valid one and detects forks. */
+/**
+ * Finds a network's current trust, its signed list of keys. Each new version must be signed by enough root
+ * keys of both its predecessor and itself. A fork is two valid successors with the same version.
+ */
+
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { trustStepsMax } from '../../base/limits.ts'
 import { memoize } from '../../base/memoize.ts'

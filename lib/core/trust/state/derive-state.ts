@@ -1,4 +1,9 @@
-/** Derives a trust state from a set of statements, and provides basic lookups on it. */
+/**
+ * Computes the trust state from a set of signed statements: the current trust (the network's list of keys),
+ * and which statements it puts in force. Also has basic lookups. A checkpoint is the trust from which a node
+ * was told to start. "Held" means stored, and "settled" that a statement once had enough signatures.
+ */
+
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import type { TrustStateInput, TrustState, RetainedStatement } from './trust-state.ts'
 import { findTrust, walkChain, type Checkpoint } from './chain.ts'

@@ -1,3 +1,8 @@
+/**
+ * A release's draw number selects the one-time random values from which the order of its rollout is derived.
+ * A second release with that number would have a predictable order, so it is not put in force.
+ */
+
 import { equal, toHex } from '../../base/bytes.ts'
 import type { RetainedStatement } from './trust-state.ts'
 import { findTrust } from './chain.ts'

@@ -1,4 +1,9 @@
-/** The rules that decide whether a statement is admitted, kept, pending or refused. */
+/**
+ * Decides the status of a signed statement: admitted (in force), kept (stored and relayed only), pending
+ * (lacks signatures or a trust) or refused. A trust is one version of the network's list of keys and
+ * thresholds, and the chain is their succession. A control is a pause, resume, abort or widen of a rollout.
+ */
+
 import { unreachable } from '../../base/assert.ts'
 import { toHex, equal } from '../../base/bytes.ts'
 import { hasUnknownCritical } from '../../records/authority/statement-body.ts'
@@ -181,9 +186,8 @@ function evaluateControl(
 }
 
 /**
- * Whether a widen targets a valid stage, counting from 1. Stage 1 normally needs no approval and
- * its bake is never skipped, so it is a valid target only in a small plan, which has no other
- * stage, if the plan requires quorum approval for it, or if the widen finishes the rollout.
+ * Whether a widen (an order to open a stage) names a valid stage, counting from 1. Stage 1 opens by itself,
+ * so it is valid only if it is the only stage, if the plan requires approval for it, or with `widen --all`.
  */
 function isInPlan({ body }: KnownControl, { items }: EvaluationContext): boolean {
   const release = items.get(toHex(body.release))?.parsed

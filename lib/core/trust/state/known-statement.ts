@@ -1,3 +1,8 @@
+/**
+ * The types of decoded statements, the records that a network's signers issue. A trust lists the keys, a
+ * control steers a rollout, an era schedules a fleet-wide change of behaviour, and a revoke ends an invite.
+ */
+
 import type { Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import type { Control } from '../../records/authority/control.ts'

@@ -1,3 +1,9 @@
+/**
+ * Updates the trust state (the signed statements that a node stores, and which are in force) one statement at
+ * a time. A trust is a version of the network's list of keys. A widen opens a rollout's next stage, and a
+ * draw number selects a release's one-time random values. "Settled" means that it once had enough signatures.
+ */
+
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import type { TrustState, RetainedStatement } from './trust-state.ts'
 import type { Checkpoint } from './chain.ts'

@@ -1,4 +1,8 @@
-/** Role lookups and k-of-n threshold counting. */
+/**
+ * Looks up the keys of a role in a trust (a network's signed list of keys), and counts a statement's signers
+ * against that role's k-of-n threshold.
+ */
+
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { memoize } from '../../base/memoize.ts'
 import { isPrivate } from '../../records/authority/privacy.ts'

@@ -1,4 +1,9 @@
-/** Checks the one-time values that a release's draw signers contribute to its rollout seed. */
+/**
+ * Checks the random values that seed the order in which nodes install a release. Each draw signer has
+ * committed to a list of one-time values in the trust (the network's signed list of keys). With its signature
+ * it reveals the value at the release's draw number, with a Merkle proof.
+ */
+
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { decodeEntry } from '../../records/authority/signature-entries.ts'

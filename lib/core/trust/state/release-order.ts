@@ -1,4 +1,9 @@
-/** Ordering of releases within a channel, and which of them later ones name as in service. */
+/**
+ * Orders a channel's releases by epoch (a network-wide counter), then by sequence number, and finds
+ * conflicts. A release is admitted if it is valid and has enough signatures. It is in service if it is the
+ * newest whose rollout has completed; each release names the one that its signers knew to be in service.
+ */
+
 import { equal } from '../../base/bytes.ts'
 import { inServiceOf } from '../../records/authority/release-extensions.ts'
 import type { Release } from '../../records/authority/release.ts'
@@ -81,9 +86,9 @@ export function retires(control: Control, release: Release): boolean {
 }
 
 /**
- * The `candidates` that may be in service according to `later` releases; both are newest first. That
- * is the newest that any of them names, and the one that the newest names. The two differ if a
- * release was halted after it had been named, or if a home was behind.
+ * The `candidates` that may be in service according to `later` releases; both lists are newest first. Returns
+ * the newest that any later release names, and the one that the newest names. They differ if a release was
+ * halted after it had been named, or if a publisher had outdated information.
  */
 export function namedInService(
   candidates: readonly KnownRelease[],

@@ -1,3 +1,9 @@
+/**
+ * The statuses that a signed statement can have on a node, and constructors for them. `admitted` means in
+ * force. The trust chain is the succession of the network's signed lists of keys, which decide whose
+ * signatures count.
+ */
+
 import type { Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import type { TrustChain, Checkpoint } from './chain.ts'

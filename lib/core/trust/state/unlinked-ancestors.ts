@@ -1,3 +1,9 @@
+/**
+ * A trust is one version of a network's signed list of keys, and each is signed by the keys of an earlier
+ * one. A node may start from a later version (a checkpoint). This file finds the earlier ones that it should
+ * keep.
+ */
+
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { isSuccessor } from './chain.ts'
 import type { KnownTrust } from './known-statement.ts'

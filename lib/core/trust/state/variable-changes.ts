@@ -1,4 +1,9 @@
-/** Orders the changes of variables that a node holds, and decides which to keep. */
+/**
+ * Orders the signed changes of each channel's environment variables, and decides which are in force and which
+ * can be dropped. Nodes try each change; later changes state its verdict, `passed` or `failed`. A change
+ * lapses if a new trust (the network's signed list of keys) removes its signers without keeping the change.
+ */
+
 import { compare, toHex, type Bytes } from '../../base/bytes.ts'
 import { memoize } from '../../base/memoize.ts'
 import { changeRefBytes, isForced, type EarlierChange } from '../../records/authority/variables.ts'
@@ -6,7 +11,9 @@ import { hash } from '../hash.ts'
 import type { KnownChange } from './known-statement.ts'
 import type { TrustState } from './trust-state.ts'
 
-/** These are kept whatever later authors knew, so that simultaneous changes all count. */
+/**
+ * This many newest changes are kept even if no later one refers to them, so that simultaneous ones all count.
+ */
 const recentChanges = 16
 
 export interface ChannelChanges {
@@ -74,7 +81,7 @@ export function obsoleteChanges(state: Held): readonly string[] {
 interface StoredChange {
   readonly known: KnownChange
   readonly isAdmitted: boolean
-  /** A raised epoch ends what removed keys have signed, for nodes that have applied it too. */
+  /** False once the trust's epoch counter has been raised, which ends all that removed keys have signed. */
   readonly isOfThisEpoch: boolean
 }
 
