@@ -1,3 +1,5 @@
+/** Decides whether a program may roll back. A floor is the oldest release that the signers still allow. */
+
 import { findGround } from '../../core/grounds/switch-rule.ts'
 import {
   dataFormatOf,

@@ -1,4 +1,8 @@
-/** Opens a subscription's components from its options. */
+/**
+ * Opens and connects the parts of a subscription: its keys, state file, signed statements (`authority`),
+ * other nodes' reports (`pool`), release store, gossip, and the `participant` that makes rollout decisions.
+ */
+
 import { dirname } from 'node:path'
 import type { Facts } from '../../core/base/errors.ts'
 import { OwnEvidenceLog } from '../../core/authority/own-evidence-log.ts'

@@ -1,3 +1,9 @@
+/**
+ * Turns changes of a subscription's state into its public events, each emitted once. `turn` means that the
+ * app may install a release. A brake is one signer's temporary block of a rollout, an attestation is a
+ * builder's result, and freshness says how recent the node's view of the network is.
+ */
+
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Decision } from '../../core/rollout/state/decision.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'

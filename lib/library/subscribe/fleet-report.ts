@@ -1,3 +1,9 @@
+/**
+ * Builds and gossips the status of a program that embeds the library: what it runs, and why it waits or has
+ * failed. Serves its failure messages, encrypted for the signers. Also detects a rollout that cannot advance
+ * because no member (an installation with an invite) exists to test it.
+ */
+
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { VERSION } from '../../core/base/package-version.ts'
@@ -175,7 +181,7 @@ export const noReportersText =
   'no member can report on this release, so its rollout cannot advance; ' +
   'give at least one installation an invite (ota-publish invite)'
 
-/** A member enters the census up to a minute after it has learned of a rollout. */
+/** Time for members to show up. One announces itself up to a minute after it learns of a rollout. */
 const censusDelayMs = 3 * MINUTE
 
 /** Whether this node waits for the results of members, and its peers know of none. */

@@ -1,4 +1,8 @@
-/** Asks again about a release whose turn has come, since a rollout can stop during a download. */
+/**
+ * A program downloads a release once its turn (permission to install) has come, but the rollout can stop
+ * meanwhile. These functions check against the latest decision whether the release may still be started.
+ */
+
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { findLostGround } from '../../core/rollout/decide/turn.ts'
 import type { ConditionId, Decision } from '../../core/rollout/state/decision.ts'
@@ -21,7 +25,7 @@ export function isWithdrawn({ input, decision }: Decided, release: string): bool
   return have < need || decision.halted.some((other) => equal(other, id))
 }
 
-/** Why a release that was due must now wait, having lost its ground or a condition; or null. */
+/** Why a release that was due must now wait, or null. Its ground is the reason for which it was allowed. */
 export function findObstacle({ input, decision }: Decided, release: string): string | null {
   const id = fromZ32(release)
   const lost = findLostGround({ ...input, memory: decision.memory }, id)
@@ -34,7 +38,7 @@ export function findObstacle({ input, decision }: Decided, release: string): str
     'equal',
     'requirements'
   ]
-  // Such a rollout does not wait for a download to be used, and failures may have blocked it since.
+  // A rollout for programs that are rarely online goes on without this one, and may have been blocked since.
   if (input.pool.rollout(toHex(id))?.rules.isIntermittent === true) blocking.push('place', 'gate')
   const unmet = decision.conditions.find(
     (entry) => entry.ok === false && blocking.includes(entry.id)
@@ -44,7 +48,7 @@ export function findObstacle({ input, decision }: Decided, release: string): str
 
 type Offer = DecideInput['self']['offer']
 
-/** The offer of `release`, which keeps its time if it is the same as before. */
+/** Records since when the program has been offered `release`. The time is kept if the release is the same. */
 export function nextOffer(before: Offer, release: Bytes | null, nowMs: number): Offer {
   if (release === null) return undefined
   return before !== undefined && equal(before.release, release)

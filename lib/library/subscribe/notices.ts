@@ -1,4 +1,8 @@
-/** Finds the releases that a program cannot run, and the reasons why it should update. Pure. */
+/**
+ * Computes what a program may tell its user: that the newest release cannot run here, or that an update is
+ * required because of a hotfix, a rollback or a floor (the oldest release that the signers allow). Pure.
+ */
+
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { isOlderRelease } from '../../core/base/version-order.ts'
 import { isHotfix } from '../../core/records/authority/pace-extension.ts'

@@ -1,3 +1,5 @@
+/** Builds the public `Subscription` object around a `SubscriptionNode`, its event stream and its metrics. */
+
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import { parseJoin } from '../../core/trust/join-string.ts'

@@ -1,4 +1,8 @@
-/** Applies a node's rules of quarantine to the releases that have failed in a program. Pure. */
+/**
+ * Pure updates of a program's quarantine, the list of releases that have failed in it and must not start. An
+ * entry is lifted when its retry time comes, when the rollout completes, or when the signers resume it.
+ */
+
 import {
   applyQuarantine,
   failureLine,

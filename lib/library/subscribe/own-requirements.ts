@@ -1,4 +1,8 @@
-/** Keeps a program from the releases whose `requires` it does not meet, as a node is kept. */
+/**
+ * Checks a release's `requires` (system, architecture, versions) for a program that embeds the library, both
+ * from the signed release before a download and from its `ota.json` afterwards.
+ */
+
 import { join } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'
 import { VERSION } from '../../core/base/package-version.ts'
@@ -24,7 +28,9 @@ export function hostFacts(platform: string, installer: string | undefined): Host
   return { platform: os, arch, node, daemon: VERSION, installer: installer ?? '' }
 }
 
-/** The texts are published, so they say nothing about this machine. */
+/**
+ * Lists the releases that cannot run here. The texts are published, so they say nothing about this machine.
+ */
 export function operatorPolicyOf(admitted: readonly KnownRelease[], host: Host): OperatorPolicy {
   const unfit = admitted.flatMap((known) => {
     const unmet = findIncompatibility(known, host)

@@ -6,7 +6,7 @@ import type { Decided } from './lost-turn.ts'
 import { newerReleases } from './notices.ts'
 import type { ReleaseNotes } from './subscribe-types.ts'
 
-/** They are stored in the file that every start reads. */
+/** The most notes to return. They are stored in a file that every start reads, which must stay small. */
 const notesMax = 20
 
 /** Newest first. A halted release counts, since its fix brings its changes. One that was rolled back does not. */

@@ -1,3 +1,10 @@
+/**
+ * The format and the writer of `memory.json`, in which a subscription keeps what it runs, which releases have
+ * failed, and its progress in rollouts. An enrolment is a node's announcement that it begins an upgrade. A
+ * resume number counts the resumes of a rollout. An era is a change of behaviour that all nodes make
+ * together.
+ */
+
 import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
 import { orNull } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
@@ -25,9 +32,9 @@ export type Receipts = Readonly<Record<string, number>>
 const receiptsMax = 512
 
 /**
- * Gives the enrolments of unfinished small plans their original receipt times, and returns the times
- * to store. Report deadlines count from receipt, and reports are received anew at each start, so a
- * short-lived program would otherwise wait forever for a canary that is gone.
+ * In unfinished rollouts without stages, restores when each enrolment was first received, and returns the
+ * times to store. A node's deadline counts from then, and each start receives the enrolments anew, so a
+ * short-lived program would otherwise wait forever for a node that is gone.
  */
 export function restoreReceipts(pool: Pool, { runs }: RolloutMemory, stored: Receipts): Receipts {
   const receipts = new Map<string, number>()

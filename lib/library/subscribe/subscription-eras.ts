@@ -1,3 +1,8 @@
+/**
+ * Follows eras for a subscription. An era is a change of the app's behaviour that all nodes make together, at
+ * a signed time or counter value (such as a block height), provided that enough of the fleet supports it.
+ */
+
 import type { Pool } from '../../core/evidence/pool.ts'
 import { isClockOff } from '../../core/rollout/approval/authority-checks.ts'
 import type { EraFacts } from '../../core/rollout/state/input.ts'
@@ -10,7 +15,6 @@ import type { EventStream } from './event-stream.ts'
 import type { SubscriptionStateFile } from './state-file.ts'
 import type { EraInfo } from './subscribe-types.ts'
 
-/** Inputs for evaluating eras. */
 interface EraContext {
   readonly trustState: TrustState
   readonly pool: Pick<Pool, 'eraCensus' | 'memberOf'>

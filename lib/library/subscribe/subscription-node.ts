@@ -1,3 +1,9 @@
+/**
+ * The peer behind `subscribe` and the updater. It exchanges signed releases and reports, and makes the same
+ * rollout decisions as the daemon, but emits events instead of installing. To reconcile is to make one such
+ * decision. A turn is the permission to install; a trial is the stored result of the latest upgrade.
+ */
+
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
@@ -64,11 +70,7 @@ const maxIntervalMs = MINUTE
 /** Delay before `turn` is emitted again after a failed fetch. */
 const fetchRetryMs = MINUTE
 
-/**
- * The node behind a subscription. It replicates statements and evidence and makes the same rollout
- * decisions as a daemon, but emits events instead of installing. It reports its results to the
- * fleet only if it has an invite.
- */
+/** It reports its results to the fleet only if it is a member, which normally takes an invite. */
 export class SubscriptionNode extends Resource {
   readonly #io: SubscriptionIo & { readonly clock: BoundedClock }
   /** The time of its decisions, which ignores a wrong clock. */
@@ -172,7 +174,7 @@ export class SubscriptionNode extends Resource {
     return parseStoredParams(state?.params[state.running ?? ''])
   }
 
-  /** By default, they are about the running release. */
+  /** What the user should be told about updates. `installed` defaults to the running release. */
   notices(installed?: Installed): Notices {
     const latest = this.#latest
     if (latest === null) return {}
@@ -507,7 +509,7 @@ export function subscriptionTime(
 
 interface TrialContext {
   readonly nowMs: number
-  /** The rollout's resume number. */
+  /** How often the signers have resumed the release's rollout. */
   readonly resume: number
   /** The release is newer than the running one, so that a return to it is a second try. */
   readonly isNewer?: boolean

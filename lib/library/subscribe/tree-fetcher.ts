@@ -1,3 +1,8 @@
+/**
+ * Downloads and verifies a release's files (its tree) in a staging folder, then swaps them into the app's
+ * folder.
+ */
+
 import { access, constants, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import native from 'fs-native-extensions'

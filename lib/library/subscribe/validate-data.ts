@@ -1,3 +1,7 @@
+/**
+ * Checks a downloaded release of data, such as configuration, with the `validate` command of its `ota.json`.
+ */
+
 import { join } from 'node:path'
 import { verifyTree, type ExpectedTree } from '../../core/artifact/scan.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'

@@ -1,3 +1,8 @@
+/**
+ * Relates the bundled version, which an installer shipped and which may have only a label, to the channel's
+ * releases, so that an older release never replaces it.
+ */
+
 import type { Log } from '../../core/base/ports.ts'
 import { isLowerVersion, isOlderRelease, withoutRevision } from '../../core/base/version-order.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
@@ -6,7 +11,7 @@ import type { CheckResult, UpdaterOptions } from './types.ts'
 
 type Releases = readonly ReleaseInfo[]
 
-/** Places the version that an installer shipped among the channel's releases, given newest first. */
+/** All lists of releases are newest first. */
 export class BundledVersion {
   readonly #options: UpdaterOptions
   readonly #log: Log

@@ -1,3 +1,8 @@
+/**
+ * Turns a rollout decision into the result of the updater's `check`: a status, and a reason that users can
+ * read.
+ */
+
 import { equal } from '../../core/base/bytes.ts'
 import type { Condition } from '../../core/rollout/state/decision.ts'
 import { includesId } from '../../core/rollout/state/input.ts'
@@ -17,7 +22,7 @@ const plainReasons: Partial<Record<Condition['id'], string>> = {
   jitter: 'the release will be available here within a short time'
 }
 
-/** A follower may wait for days, which is no short time. */
+/** An installation without an invite may wait for days, so it does not get the text about a short time. */
 function plainReason({ id, kind, text }: Condition): string {
   return plainReasons[kind === 'follower-turn' ? 'place' : id] ?? text
 }

@@ -1,3 +1,8 @@
+/**
+ * Runs the updater's checks and downloads, on request or in the background, with their deadlines and retries.
+ * It also implements the user's pause of all traffic. A session is one period online.
+ */
+
 import { errorMessage } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import type { Clock } from '../../core/base/ports.ts'
@@ -19,7 +24,7 @@ const prefetchRetryMs = 10 * MINUTE
 const pollMs = 100
 /** How soon a call notices that another instance has paused. */
 const pauseWatchMs = SECOND
-/** The traffic that a pause may still cause, and the wait for another instance to go offline. */
+/** After a pause: the time allowed for telling the peers, and for another instance to go offline. */
 const holdMs = 2 * SECOND
 const leaveMs = 10 * SECOND
 

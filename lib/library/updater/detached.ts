@@ -1,4 +1,8 @@
-/** Updates for short-lived programs: when a check is due, and the work of the process that makes it. */
+/**
+ * Updates for short-lived programs, such as command-line tools. The program starts a detached process, which
+ * outlives it and looks for an update. This file has the schedule of those checks and that process's work.
+ */
+
 import { errorMessage } from '../../core/base/errors.ts'
 import { HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
@@ -8,7 +12,7 @@ import { settleRuns } from './runs.ts'
 import type { UpdaterOptions } from './types.ts'
 import type { VersionStore } from './version-store.ts'
 
-/** When the last check was started, for which version, and when the first one for that version was. */
+/** `atMs` is the start of the last check, and `sinceMs` that of the first check while `version` ran. */
 const scheduleFormat = json.struct({
   atMs: json.number,
   version: json.nullable(json.id),
@@ -74,7 +78,7 @@ export async function updateOnce(
       if (event.tag === 'error') problem = event.error.message
     }
   })
-  // This process may have news that the one before it lacked, so it waits for its own turn.
+  // Wait for an earlier detached process instead of exiting, since this one may have newer runs to report.
   const lock = await store.waitForLock('detached', false)
   const time = new Date(io.clock.wallMs()).toISOString()
   const record = (result: object): boolean =>

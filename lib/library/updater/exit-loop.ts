@@ -1,9 +1,10 @@
 /**
- * Judges a program that keeps exiting with an error after `confirm`. Pure.
- *
- * Such an exit may be a tool's answer, a daemon's crash, or the effect of an outage. So tools are left
- * alone, and any other program runs its previous version before the release is blamed.
+ * Pure rules for a confirmed version that keeps exiting with an error code. For a command-line tool that is
+ * normal, so it is ignored. A long-running program is rolled back, and the version becomes the `suspect`. If
+ * the previous version stays up, the suspect has failed. If not, the cause is an outage and the suspect
+ * returns.
  */
+
 import { HOUR, MINUTE } from '../../core/base/units.ts'
 import {
   afterRollback,
@@ -15,9 +16,9 @@ import {
   type UpdaterState
 } from './state.ts'
 
-/** After a long run, a program is a tool again once this many have ended by themselves within a minute. */
+/** A program counts as a tool again after this many runs that ended cleanly within a minute. */
 const toolRuns = 2
-/** A release that has returned is not tested again for this long, since the outage may go on. */
+/** After an outage, the release's error exits cause no rollback for this long, since the outage may go on. */
 const excusedMs = HOUR
 
 /** A program that stays online is meant to stay up, until its runs show otherwise. */
@@ -25,7 +26,7 @@ export function isMeantToStayUp({ briefRuns }: UpdaterState, staysOnline: boolea
   return staysOnline && (briefRuns ?? 0) < toolRuns
 }
 
-/** Follows `afterRun`, which has counted the run in the streak. */
+/** Call after `afterRun`, which has added the run to `streak`, the count of bad ends in a row. */
 export function afterExit(before: UpdaterState, end: RunEnd, facts: ExitFacts): UpdaterState {
   if (!facts.staysOnline) return before
   const state = withRunLength(before, end, facts)

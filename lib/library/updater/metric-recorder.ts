@@ -1,3 +1,8 @@
+/**
+ * Passes metric values from every running instance of an app to the one instance that is online and analyses
+ * them. Each sums its values over a window of a few seconds, and appends that to a shared file, the spool.
+ */
+
 import { toText } from '../../core/base/bytes.ts'
 import { SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'

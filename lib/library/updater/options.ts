@@ -1,3 +1,5 @@
+/** Validates the updater's options, and finds the platform's conventional folder for an app's updates. */
+
 import { homedir } from 'node:os'
 import { isAbsolute, join } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'

@@ -1,3 +1,10 @@
+/**
+ * Records how this process's run of a version ends (exit, crash, signal or kill), so that the next start can
+ * decide on a rollback. It marks the record in advance with the end that a kill would mean. A second copy is
+ * an instance that may fail only because another holds its port or store, and is not held against the
+ * version.
+ */
+
 import { noop } from '../../core/base/noop.ts'
 import { CheckSchedule } from './detached.ts'
 import type { ProcessEnd, SessionDeps } from './io.ts'
@@ -6,7 +13,7 @@ import { afterRun, isFailing, isSuspect, type RunEnd, type UpdaterState } from '
 
 type Deps = Pick<SessionDeps, 'io' | 'store' | 'options'>
 
-/** Watches how this process ends, and starts the detached checks of a short-lived program. */
+/** For a short-lived program, it also starts the detached process that checks for updates. */
 export class RunWatch {
   readonly #deps: Deps
   readonly #beforeExit: () => void

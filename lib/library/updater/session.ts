@@ -1,3 +1,9 @@
+/**
+ * One period in which the updater is online. It syncs with peers, tells a `SubscriptionNode` what the app has
+ * confirmed or failed, and applies the node's decisions to the state that the app's instances share: it
+ * downloads and stages a release for the next start, or unstages or rolls back one that was stopped.
+ */
+
 import { resolve } from 'node:path'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { equal, toHex } from '../../core/base/bytes.ts'
@@ -97,7 +103,7 @@ async function installedFolders(
   ]
 }
 
-/** A turn can take several decisions, each of which needs a sync after the one before. */
+/** The most syncs in one check. Permission to install can take several decisions, with a sync after each. */
 const syncsMax = 6
 /** A program that has been online this long can rely on the normal timers. */
 const briefMs = 2 * MINUTE
@@ -109,7 +115,9 @@ const stepMsMax = 3 * SECOND
 /** Together, the waits are longer than the time that gossip allows a round's pushes to arrive. */
 const roundBackoff = { leastMs: 200, mostMs: 3_200 }
 
-/** One period online: reports the shared state to the fleet and applies the fleet's decisions. */
+/**
+ * A version is on trial until the app confirms it. The bundled version is the one that the installer shipped.
+ */
 export class Session extends Resource implements OnlineSession {
   readonly #deps: SessionDeps
   readonly #node: SubscriptionNode
@@ -127,7 +135,7 @@ export class Session extends Resource implements OnlineSession {
   /** While an update is required, no release is skipped. */
   #isRequired = false
   #offer: SelfFacts['offer']
-  /** It has claimed a place for a hotfix, and has yet to hear of rival claims. */
+  /** The node has volunteered to try a hotfix early, and waits to hear whether others have done so too. */
   #isClaiming = false
   upcoming: ReleaseInfo | null = null
 
@@ -293,7 +301,7 @@ export class Session extends Resource implements OnlineSession {
       input.self.shortLived === true &&
       isMet('place') &&
       !isMet('jitter')
-    // The node takes a release for downloaded as soon as the rollout allows that.
+    // The node marks a release as `staged` as soon as it may be downloaded, even if it has not been.
     const isWanted =
       isOpen && id !== null && input.node.staged !== null && equal(input.node.staged, id)
     const isHere = [state.prefetched, state.suspect?.version.id].includes(release?.id)
@@ -387,7 +395,10 @@ export class Session extends Resource implements OnlineSession {
     return latest.decision.act.tag === 'fetch' ? await step() : latest
   }
 
-  /** A trial may already be the remedy, and a program that only asks expects newer releases. */
+  /**
+   * Whether an older release may replace a stopped one. Not during a trial, which may already be the fix, nor
+   * for a program that only calls `check`.
+   */
   #canRestore(): boolean {
     const current = this.#state?.current ?? null
     return current === null
@@ -406,7 +417,7 @@ export class Session extends Resource implements OnlineSession {
     return canReturn(this.#node.components.authority.trustState, from, target)
   }
 
-  /** Stores what the statements say about a rollback, for a failure that is judged offline. */
+  /** Stores whether a rollback is allowed, so that a failure can be handled offline. */
   #withWayBack(state: UpdaterState): UpdaterState {
     const { current } = state
     if (current === null) return state

@@ -1,4 +1,8 @@
-/** The check result that the online instance shares with the others. */
+/**
+ * The format of `status.json`. Only one instance of an app is online at a time; it writes the result of its
+ * check for updates there, for the other instances.
+ */
+
 import * as json from '../../core/records/json-format.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import type { CheckResult } from './types.ts'

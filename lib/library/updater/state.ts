@@ -1,4 +1,9 @@
-/** The state that all instances of an app share, and its pure transitions. */
+/**
+ * The updater's state, which all instances of an app share, and its pure transitions. A download is `staged`,
+ * becomes `current` at the next start, and is on trial until the app confirms it. Crashes roll it back to
+ * `previous`, or to the bundled version that the installer shipped. A run is one process's use of a version.
+ */
+
 import * as json from '../../core/records/json-format.ts'
 import { isLowerVersion, isOlderRelease } from '../../core/base/version-order.ts'
 import { findGround } from '../../core/grounds/switch-rule.ts'
@@ -26,7 +31,9 @@ export interface StoredVersion {
   readonly isRetry?: boolean | undefined
   /** The starts of its trial that were interrupted. */
   readonly interruptions?: number | undefined
-  /** At the last check, the version before it was below a floor or could not read its data. */
+  /**
+   * At the last check, the signers no longer allowed the version before it, or that could not read its data.
+   */
   readonly isReturnBarred?: boolean | undefined
   /** It is staged again, because it has ended badly beside another instance. */
   readonly awaitsSoleStart?: boolean | undefined
@@ -83,13 +90,13 @@ export interface UpdaterState {
   readonly prefetched?: string | undefined
   /** It kept exiting with an error, and fails if `current` now stays up for `provenMs`. */
   readonly suspect?: { readonly version: StoredVersion; readonly provenMs: number } | undefined
-  /** The last runs that ended well by themselves within a minute. Absent until a run has told. */
+  /** The number of recent runs that ended cleanly within a minute, as a tool's do. Absent if unknown. */
   readonly briefRuns?: number | undefined
   /** Starts of a trial whose end has not been judged yet. */
   readonly starts: number
   /** The last runs of `current` that ended badly, and the crashes among them. Absent for none. */
   readonly streak?: json.Infer<typeof streakFormat> | undefined
-  /** What the last check had to tell, and about which version and installer. */
+  /** What the last check found to tell the user. `subject` names the version and installer concerned. */
   readonly notices?: (Notices & { readonly subject: string }) | undefined
   /** The label of the bundled version at the last start, which tells when an installer has run. */
   readonly bundled?: string | undefined
@@ -246,7 +253,8 @@ export function afterRun(before: UpdaterState, end: RunEnd, facts: RunFacts): Ju
     return judgeEnd(before, end, facts)
   if (!isOnTrial(before))
     return judgeEnd({ ...before, exitCodes: withEntry(before.exitCodes, exitCode) }, end, facts)
-  // Such a code is one of the tool's answers, as "no match" is. Either way, the third start fails.
+  // An exit code that confirmed versions have used too may be a normal result, like grep's "no match". So it
+  // does not fail the trial at once, but the third such start does.
   const isFamiliar = end !== 'ok' && before.exitCodes?.includes(exitCode) === true
   return judgeEnd(before, isFamiliar ? (isDetached ? 'error' : 'interrupted') : end, facts)
 }
@@ -284,8 +292,8 @@ function judgeEnd(before: UpdaterState, end: RunEnd, { isDetached, atMs }: RunFa
 }
 
 /**
- * The trial goes on, unless the user or the machine has ended too many starts, as they would a hang.
- * A detached program need not call `confirm`, so Ctrl-C may be its normal end.
+ * Counts an interrupted start. The third fails the trial, since users interrupt a program that hangs. Not so
+ * for a program in detached mode: it need not call `confirm`, so Ctrl-C may be its normal end.
  */
 function afterInterruption(before: UpdaterState, isDetached: boolean): Judged {
   const { current } = before

@@ -1,3 +1,9 @@
+/**
+ * Implements the public `Updater`. At start it judges how earlier runs ended, and selects a version: a staged
+ * (downloaded) update, the current one, or the bundled one that the installer shipped. A new version is on
+ * trial until the app calls `confirm`, and is rolled back if it fails. Instances share one folder.
+ */
+
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { assert } from '../../core/base/assert.ts'
@@ -52,7 +58,7 @@ type Event = UpdaterEvent | NoticeEvent
 
 const pollMs = SECOND
 const exitLoopText = 'it kept exiting with an error, and the previous version has stayed up'
-/** Longer than the minute that a join string without a checkpoint needs. */
+/** The wait for a first install. A join string that names no version of the keys causes a minute's delay. */
 const firstInstallMs = 1.5 * MINUTE
 
 /** One instance's view of the shared folder: the version it runs, and that version's trial. */
@@ -123,7 +129,7 @@ export class AppUpdater implements Updater {
       await store.write(settled, state)
       this.#warnOfDowngrade(settled.bundled, state)
       if (isEmpty) return 'empty'
-      // A detached process does that without making the user wait.
+      // In detached mode, a separate process looks for the fix, so that the user need not wait.
       const isStuck = isFailing(state) && this.#options.background !== 'detached'
       if (needsRepair(state) || (isStuck && state.staged === null))
         return this.#isStranded(state) ? 'stranded' : 'broken'
@@ -139,7 +145,7 @@ export class AppUpdater implements Updater {
     await this.apply()
   }
 
-  /** Whether only an update can make the app run again. A tool's error codes are its answers. */
+  /** Whether only an update can make the app run again. A command-line tool's error exits do not count. */
   #isStranded(state: UpdaterState): boolean {
     const isDown = needsRepair(state) || isMeantToStayUp(state, staysOnline(this.#options))
     return isDown && !hasWayBack(state, this.#options.bundled !== undefined)
@@ -156,7 +162,10 @@ export class AppUpdater implements Updater {
     this.#report(new OtaError('USAGE', text))
   }
 
-  /** A trial that cannot be recorded is unsafe, so it is the last choice. */
+  /**
+   * Starts from a folder that cannot be written. It prefers a confirmed version: a failure could not be
+   * recorded.
+   */
   async #startWithoutWriting(problem: OtaError): Promise<void> {
     const state = await this.#store.read().catch((error: unknown) => {
       if (!isFolderProblem(error)) throw error

@@ -1,3 +1,8 @@
+/**
+ * Manages the updater's folder, which all instances of an app share: the state file, the locks and the
+ * downloaded versions. Before a version is deleted, files that the app wrote into it are moved to `rescued`.
+ */
+
 import { basename, dirname, join, resolve } from 'node:path'
 import { attributesFile } from '../../core/artifact/portable-attributes.ts'
 import { fromText, toText } from '../../core/base/bytes.ts'

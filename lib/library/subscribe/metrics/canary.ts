@@ -1,4 +1,9 @@
-/** Applies the canary analysis to the versions of a program. Pure. */
+/**
+ * Pure steps of a program's canary analysis, which compares a new version's metrics with the old one's, one
+ * window (a few seconds of readings) at a time. An attempt is the analysis of one upgrade. The bundled
+ * version is the one that the installer shipped.
+ */
+
 import {
   followInstallation,
   observedRelease,
@@ -87,8 +92,8 @@ function followProof(canary: Canary, { versions, isCompleted }: CanaryInput): Ca
 }
 
 /**
- * An update has only named metrics and no release command, and the program hears nothing of other
- * installations' failures. So no row for its findings reads the remaining facts.
+ * Most of the analysis's facts are constant here: a program has only named metrics, runs no release command,
+ * and hears nothing of other installations' failures.
  */
 function contextOf(attempt: Attempt, { canRollBack, isWidened }: CanaryInput): AnalysisContext {
   return {

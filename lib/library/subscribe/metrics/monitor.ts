@@ -1,3 +1,10 @@
+/**
+ * Judges the values (readings) that a program records with `metric`, summed over short windows. After an
+ * upgrade, the canary analysis compares them with the old version's, and a regression yields a verdict to
+ * roll back. Under an intermittent plan, for programs that are rarely online, whole runs are compared
+ * instead.
+ */
+
 import { fromText, toHex, toText } from '../../../core/base/bytes.ts'
 import { memoize } from '../../../core/base/memoize.ts'
 import type { Disk, Log } from '../../../core/base/ports.ts'
@@ -86,11 +93,11 @@ function trialResult(
   return { release, state: result === 'fine' ? 'passed' : 'not-measured' }
 }
 
-/** A later rise is more likely to have another cause. */
+/** Runs are compared for this long after an upgrade. A later regression probably has another cause. */
 const comparedMs = 7 * DAY
 /** A run is brief until it has lasted this many windows. The analysis needs five for an alarm. */
 const briefWindows = 4
-/** The pace of readings is that of so many windows. */
+/** `readingGapMs` is averaged over this many of the latest windows. */
 const pacedWindows = 30
 const notCompared: Comparison = { result: 'none', finding: null }
 const fileFormat = canaryFormat({ attempt: 'attempt', id: 'startedMs' })
@@ -255,7 +262,9 @@ export class MetricMonitor {
     this.#saved = canary
   }
 
-  /** Null also if the program cannot go back. Its reports then stop the rollout by themselves. */
+  /**
+   * The regression to act on, or null. Also null if a rollback is impossible; reports then stop the rollout.
+   */
   verdict(trustState: TrustState, nowMs: number): MetricVerdict | null {
     const { attempt } = this.#canary
     const { running, previous, sinceMs } = this.#versions
@@ -359,7 +368,9 @@ export class MetricMonitor {
     }
   }
 
-  /** An enrolment ends the gate's baseline. */
+  /**
+   * Joining a rollout's stage (enrolment) closes the period of readings with which later ones are compared.
+   */
   async afterDecision(step: { input: DecideInput; decision: Decision }): Promise<void> {
     if (countEnrolments(step.decision.memory) > countEnrolments(step.input.memory)) {
       await this.#readings.cut(step.input.nowMs)
@@ -403,7 +414,9 @@ const programSettings = memoize((policy: Policy): AnalysisSettings => {
   return { ...settings, metrics: [...settings.metrics, { ...errorsMetric, isOptional: true }] }
 })
 
-/** An intermittent plan's checkpoints are days apart. A program that stays online has the default plan's timing, and its watch. */
+/**
+ * An intermittent plan's report times are days apart. A program that stays online gets the default timing.
+ */
 function asPaced({ gate, ext, ...policy }: Policy): Policy {
   const usualMs = defaultPolicy.gate.checkpointsMs[checkpoint.success] ?? Infinity
   const checkpointsMs = gate.checkpointsMs.map((ms, index) =>

@@ -1,3 +1,8 @@
+/**
+ * Sums the values (readings) that a program records with `metric` over one window, a short period. Per
+ * metric, it keeps the sum, the sum of squares and a histogram (`Sketch`), whose buckets are the `cells`.
+ */
+
 import { OtaError } from '../../../core/base/errors.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { MetricTotals } from '../../../core/records/measurement.ts'
