@@ -1,4 +1,8 @@
-/** Connects a command's home as its flags say, syncs it, and lets the command ask the fleet. */
+/**
+ * Gives a command an up-to-date view of the network: connects the publisher as the flags say, and syncs its
+ * statements with peers. Also finds the release that a command names, waiting for peers to supply it.
+ */
+
 import { equal } from '../../core/base/bytes.ts'
 import { errorMessage, orNull, OtaError } from '../../core/base/errors.ts'
 import { SECOND } from '../../core/base/units.ts'

@@ -1,4 +1,8 @@
-/** Opens the state of a home, and creates the store and network that depend on it. */
+/**
+ * Opens a node's home folder: its keys, its signed statements and the migration of its files. Also creates
+ * the release store and the gossip network from them, and has helpers that close resources in reverse order.
+ */
+
 import { hostname } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Authority } from '../../core/authority/authority.ts'

@@ -1,3 +1,9 @@
+/**
+ * Some workers and scheduled jobs run on only one server of a channel, which a coordinator on each node
+ * elects. This file connects the coordinator to gossip, and decides which servers take part: normally the
+ * members, which hold a valid slot (place) of an invite.
+ */
+
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Clock } from '../../core/base/ports.ts'
 import { SECOND } from '../../core/base/units.ts'
@@ -38,7 +44,7 @@ export class ChannelServers {
     this.#deps = deps
   }
 
-  /** Members ignore other nodes, and so would run the process a second time. */
+  /** Members ignore a non-member, so if it were elected beside them, the process would run twice. */
   mayBeElected(): boolean {
     const { statuses, isMember } = this.#deps
     const own = this.#deps.ownMembership()

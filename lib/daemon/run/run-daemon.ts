@@ -1,3 +1,8 @@
+/**
+ * The daemon's main function: opens the node, and runs until it is stopped. Every ten seconds it checks its
+ * membership and settings. If they need a restart, it returns, and the launcher starts the daemon again.
+ */
+
 import { createSocket } from 'node:dgram'
 import { isIP } from 'node:net'
 import { backUpStatements } from '../../core/authority/statement-backup.ts'

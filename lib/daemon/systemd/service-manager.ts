@@ -1,4 +1,8 @@
-/** The system's programs that `setup` runs: systemctl, journalctl and useradd. */
+/**
+ * Runs the system's programs that `setup` needs (systemctl, journalctl, useradd), and reads and writes unit
+ * files.
+ */
+
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'

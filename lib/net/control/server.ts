@@ -1,3 +1,8 @@
+/**
+ * The daemon's control socket, through which `ota-node` commands read its status and events and give it
+ * orders.
+ */
+
 import { rm } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { fromText } from '../../core/base/bytes.ts'

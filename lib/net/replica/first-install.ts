@@ -1,3 +1,9 @@
+/**
+ * Two concerns of a node's first install: whether it may rely on the newest trust (signed list of keys) that
+ * it has seen, and which releases it can obtain. A checkpoint is a trust named in the join string, and a feed
+ * is a signer's log of statements.
+ */
+
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { feedBlocksKept } from '../../core/base/limits.ts'
 import { MINUTE } from '../../core/base/units.ts'

@@ -1,3 +1,8 @@
+/**
+ * Keeps histograms (sketches) of an app's metrics, to compare the time since an enrolment (when the node
+ * joined a rollout's stage) with the baseline before it. Also converts request rates for the node's status.
+ */
+
 import { fromText, toText } from '../../core/base/bytes.ts'
 import { attempt, isOtaError, orNull } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'

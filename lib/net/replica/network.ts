@@ -1,3 +1,8 @@
+/**
+ * Creates a peer's gossip network from its statements, evidence and identity. Also tests whether peers have
+ * the same statements, and keeps a file of known peers' addresses.
+ */
+
 import { feedKey } from '../../core/artifact/core-hasher.ts'
 import type { Authority } from '../../core/authority/authority.ts'
 import { equal, fromText, toText } from '../../core/base/bytes.ts'

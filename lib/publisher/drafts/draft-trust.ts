@@ -1,4 +1,8 @@
-/** Finds the trust by which a draft is judged, among accepted and locally signed trusts. */
+/**
+ * Finds the trust (a version of the network's list of keys) by which a draft, a statement that still needs
+ * signatures, is judged. Also drafts the renewal of a trust that is about to expire.
+ */
+
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { DAY } from '../../core/base/units.ts'
 import { decodeStatement } from '../../core/records/authority/statement.ts'

@@ -1,3 +1,9 @@
+/**
+ * Estimates offline how many nodes a release's plan must be made for, from the last census (count of the
+ * fleet) and the nodes that this publisher remembers. Also finds which of them can report, and whether they
+ * are mostly programs with the library, which are often offline and so need an intermittent plan.
+ */
+
 import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatDuration } from '../../core/base/quantities.ts'

@@ -1,4 +1,9 @@
-/** Verifies and publishes a signed draft. */
+/**
+ * Verifies and publishes a signed draft: stores the statement, appends it to this publisher's feeds (the logs
+ * that peers read) and waits until peers have copies. Also warns of limits that the network is about to
+ * reach. A trust is a version of the network's list of keys, and the home is the publisher's folder.
+ */
+
 import type { Authority } from '../../core/authority/authority.ts'
 import { equal, isZero, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { attempt, isOtaError, OtaError } from '../../core/base/errors.ts'

@@ -1,4 +1,8 @@
-/** The result of a simulation: its outcome, phase changes and progress curve. */
+/**
+ * The result of a simulated rollout (outcome, phase changes and progress curve), and the summary of many
+ * runs.
+ */
+
 import { lowerMedian } from '../../core/base/collections.ts'
 import { MINUTE, PPM } from '../../core/base/units.ts'
 import type { ShadowSummary } from '../../core/evidence/preflight/shadow-results.ts'

@@ -1,4 +1,8 @@
-/** The part of `setup` that changes the home: configuration, environment file and enrolment. */
+/**
+ * The part of `setup` that changes a node's home folder: the configuration (with proxy settings), the app's
+ * environment file, and joining the network with one slot (place) of an invite. `planHome` only checks.
+ */
+
 import { statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { equal, fromText, type Bytes } from '../../../core/base/bytes.ts'

@@ -1,3 +1,9 @@
+/**
+ * `ota-publish init`: creates a network by drafting its first trust, the signed list of keys and their roles.
+ * A sole signer also gets a key, signs at once and normally gets an invite, whose slots each admit one node.
+ * Several signers supply cards (public keys) and get a request file to sign. An enroller issues invites.
+ */
+
 import { feedKey } from '../../../core/artifact/core-hasher.ts'
 import { DelegatingError, OtaError } from '../../../core/base/errors.ts'
 import { shellQuote } from '../../../core/base/format-text.ts'
@@ -84,7 +90,7 @@ function isSolo({ flags }: CommandContext): boolean {
   return flags.has('solo') || !MULTI_SIGNER_FLAGS.some((name) => flags.has(name))
 }
 
-/** Such a network is private and gets an invite. `--solo` keeps its released defaults: neither. */
+/** Without flags, a network is private and gets an invite. An explicit `--solo` implies neither. */
 function hasUsualDefaults(context: CommandContext): boolean {
   return isSolo(context) && !context.flags.has('solo') && !context.flags.has('open')
 }
@@ -93,7 +99,6 @@ function isPrivateAsked(context: CommandContext): boolean {
   return context.flags.has('private') || hasUsualDefaults(context)
 }
 
-/** `init`: drafts the first trust, which all its keys must sign. A sole signer also commits it. */
 export async function init(context: CommandContext): Promise<CommandResult> {
   advertisedAddress(readAddressFlags(context))
   checkText('--name', nameCodec, context.flags.text('name'))

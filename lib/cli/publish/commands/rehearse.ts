@@ -1,3 +1,8 @@
+/**
+ * `ota-publish rehearse`: runs a rollout plan on a simulated fleet with injected faults, and prints the
+ * results. Approvals and other conditions that the simulation cannot meet are assumed to be given.
+ */
+
 import { alloc, fromText } from '../../../core/base/bytes.ts'
 import { orNull, OtaError } from '../../../core/base/errors.ts'
 import { formatTable, pluralize, shellJoin } from '../../../core/base/format-text.ts'
@@ -93,7 +98,6 @@ const RUNS_MAX = 10_000
 const REQUEST_RATE_MAX = 1_000
 const SEED_MAX = 2 ** 32 - 1
 
-/** `rehearse`: runs a rollout plan on a simulated fleet. */
 export async function rehearse(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
   const requestedNodes = flags.count('nodes', 1, NODES_MAX) ?? 10_000

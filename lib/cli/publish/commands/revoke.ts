@@ -1,3 +1,9 @@
+/**
+ * `ota-publish revoke`: ends the membership of nodes, by revoking an invite or some of its slots (one per
+ * node). One enrol key, which may issue invites, signs. In a private network the command also writes a new
+ * key record, so that the revoked nodes cannot decrypt later releases.
+ */
+
 import { equal } from '../../../core/base/bytes.ts'
 import { attempt, isOtaError } from '../../../core/base/errors.ts'
 import { escapeText, listFirst } from '../../../core/base/format-text.ts'
@@ -37,8 +43,8 @@ import { confirmSigning, readSeedCount, selectRoleKey } from '../signing-helpers
 import { warnOfExposedVariables } from '../variables/review.ts'
 
 /**
- * Stores a confirmation for each channel that needs one; the revocation then carries them to the
- * peers. A key without the release quorum stores none, and the remaining servers repeat the verdicts.
+ * Signs the results of the servers' trials of changed variables, so that they outlast the revoked servers. If
+ * this key cannot sign releases alone, it does nothing, and the remaining servers repeat the results.
  */
 async function confirmVerdicts(
   { publisher, authority }: PublisherHome,
@@ -54,7 +60,6 @@ async function confirmVerdicts(
   }
 }
 
-/** `revoke`: revokes nodes, invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {
   const home = await syncMembers(context, await openHome(context))
   const { publisher, authority } = home

@@ -1,3 +1,9 @@
+/**
+ * Runs a release's own test, the `verify` command of `ota.json`, against the new or the old version. On a
+ * server that runs only workers, a failure counts only if the command has passed before without the web
+ * process.
+ */
+
 import { createHash } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import { fromText, toText } from '../../../core/base/bytes.ts'
@@ -72,7 +78,6 @@ interface Test extends Hook {
   readonly listens: boolean
 }
 
-/** Runs the `verify` command of `ota.json` against the version that serves. */
 export class VerifyCommand implements VerifyPort {
   readonly #deps: TestRunnerDeps
   readonly #runner: TestRunner

@@ -1,3 +1,9 @@
+/**
+ * Creates, finds and removes generations. A generation is one folder of the app's data; each migration to a
+ * new schema (data format) makes another. It is sealed once all its data is on disk. The pointer names the
+ * current and previous release with their generations, and an `op` is the number of an upgrade.
+ */
+
 import { dirname, join } from 'node:path'
 import { fromText, toText, type Bytes } from '../../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'

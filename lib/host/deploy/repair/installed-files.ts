@@ -1,3 +1,9 @@
+/**
+ * Checks an installed release's folder (its tree) against the signed one, and repairs files, modes,
+ * parameters and metadata. Damaged files are moved aside, and data that the app has written into the tree is
+ * kept.
+ */
+
 import { join } from 'node:path'
 import { hashFile, type ExpectedTree } from '../../../core/artifact/scan.ts'
 import { equal } from '../../../core/base/bytes.ts'

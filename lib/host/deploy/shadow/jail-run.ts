@@ -1,3 +1,9 @@
+/**
+ * Runs a shadow: a test start of a new version in a jail (a sandbox without a network). An observer process
+ * in the jail watches the app and reports back. A decoy of the live data folder shows whether the app writes
+ * there.
+ */
+
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { isOtaError } from '../../../core/base/errors.ts'

@@ -1,3 +1,9 @@
+/**
+ * Migrates an app's data to a new release's schema, or back, with the release's hooks in a jail (sandbox).
+ * The result is a new generation, a separate folder of data. `rehearse` tries it on a copy before the
+ * install.
+ */
+
 import { mkdir, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isOtaError, orNull } from '../../../core/base/errors.ts'
@@ -46,10 +52,7 @@ interface MigrationRequest {
 
 type Direction = Pick<StateTransition, 'down' | 'before' | 'after'>
 
-/**
- * Creates new state generations by running a release's hooks in a jail, for real or as a pre-install check.
- * It never modifies the generation that `current` names.
- */
+/** It never modifies the generation that is in use. */
 export class Migrator {
   readonly #deps: MigratorDeps
 

@@ -1,3 +1,9 @@
+/**
+ * Keeps the files that an app writes inside its release's folder (its tree) across upgrades. Each path under
+ * `persist` in `ota.json` becomes a link into the shared folder `persist/`, and existing files move there. A
+ * history of those paths lets a rollback find its data, although its `ota.json` does not list them.
+ */
+
 import { constants, symlinkSync, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
@@ -214,7 +220,6 @@ export interface PersistentPathsDeps {
 
 const rescuedOrigin: Origin = { isShipped: async () => false, replaces: false }
 
-/** Links the `persist` paths of releases to `persist/`, and moves existing files there. */
 export class PersistentPaths {
   readonly #deps: PersistentPathsDeps
   readonly #folder: PersistFolder

@@ -1,3 +1,7 @@
+/**
+ * The HTTP proxy's side of one client connection: parsing, pipelining, backpressure, upgrades and closing.
+ */
+
 import { STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
 import {

@@ -1,3 +1,8 @@
+/**
+ * One request's trip through the HTTP proxy: to an app process and back, with its outcome and latency
+ * recorded.
+ */
+
 import type { ClientConnection, ClientListener } from './client-connection.ts'
 import {
   hasResponseBody,

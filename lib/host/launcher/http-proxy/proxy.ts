@@ -1,3 +1,9 @@
+/**
+ * The HTTP proxy that moves traffic between an app's versions. `hold` queues new requests, `flow` sends them
+ * to a process, `split` divides them between two, and `drain` waits for an old process to finish its open
+ * ones.
+ */
+
 import { createServer, type Server } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'

@@ -1,3 +1,9 @@
+/**
+ * Runs the HTTP proxy as a child process of the launcher, sends it commands, and restores its sockets and
+ * routing after a crash. It is called the hold proxy because it holds (queues) requests while no version
+ * serves.
+ */
+
 import { spawn, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { runningNode } from '../../system/proc.ts'
@@ -13,7 +19,6 @@ const restartMs = 200
 const settleMs = 2_000
 const zeroCounts: HoldCounts = { passed: 0, held: 0, lost: 0, turnedAway: 0 }
 
-/** Supervises the hold proxy process (slot `p`) and tells it where to route. */
 export class HoldSupervisor {
   readonly #pids: string
   readonly #onRequests: (...taken: TakenRequests) => void

@@ -1,3 +1,8 @@
+/**
+ * Starts app processes with minimal privileges, in a cgroup or a container, detects out-of-memory kills, and
+ * removes what they leave behind. A slot names the launcher's place for a process, such as `a` or `b`.
+ */
+
 import { join } from 'node:path'
 import { isOtaError } from '../../../core/base/errors.ts'
 import type { Log } from '../../../core/base/ports.ts'
@@ -31,7 +36,6 @@ import type { Confine } from './start.ts'
 
 const missingDiskErrno = 'ENODEV'
 
-/** Starts apps with minimal privileges and tracks their cgroups and containers. */
 export class Confinement {
   readonly #home: string
   readonly #user: LaunchConfig['user']

@@ -1,3 +1,5 @@
+/** Writes the header of HAProxy's PROXY protocol, v1 or v2, which tells an app the real client's address. */
+
 import { isIPv4, type Socket } from 'node:net'
 import type { ProxyProtocol } from '../../../core/records/ota-json/probes.ts'
 

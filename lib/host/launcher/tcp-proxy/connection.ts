@@ -1,3 +1,9 @@
+/**
+ * One client connection of the TCP proxy, and how it leaves an old app process during an upgrade. An HTTP/1
+ * connection is parked (detached from the app) between two requests, and an HTTP/2 client gets a GOAWAY.
+ * Others are cut when the caller decides. The "hold proxy" is the HTTP proxy, which shares `RelayTarget`.
+ */
+
 import type { Socket } from 'node:net'
 import type { ProxyProtocol } from '../../../core/records/ota-json/probes.ts'
 import { goAwayFrame } from '../http/http2-reader.ts'

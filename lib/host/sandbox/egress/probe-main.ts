@@ -1,3 +1,9 @@
+/**
+ * A program that tests whether outbound traffic from a jail (a sandbox without a network) can be observed. It
+ * sends one packet, and reports on descriptor 4 whether the monitor saw it. Its argument selects the mode:
+ * `full` records destinations, and `count` only counts packets.
+ */
+
 import { createSocket } from 'node:dgram'
 import { Socket } from 'node:net'
 import { readProc } from '../../system/proc.ts'
@@ -24,10 +30,6 @@ if (!isInJail || !isIsolated(readProc('net/dev'))) {
   process.exit(2)
 }
 
-/**
- * Entry point of the egress probe in a jail. Sends one packet and reports on descriptor 4 whether
- * the monitor saw it. The argument selects the monitoring mode.
- */
 const mode = process.argv[2] === 'full' ? 'full' : 'count'
 const channel = new Socket({ fd: 4 })
 const monitor = await EgressMonitor.start({ how: mode, decoys: [] }, () => undefined)

@@ -1,3 +1,8 @@
+/**
+ * A fake DNS server for a jail (a sandbox without a network), which shows the host names that an app looks
+ * up.
+ */
+
 import { createSocket, type Socket } from 'node:dgram'
 import { createServer, type Server } from 'node:net'
 import dns, { type Question } from 'dns-packet'
@@ -47,7 +52,6 @@ const messageBytesMax = 4_096
 const firstAddress = ((198 << 24) | (18 << 16)) >>> 0
 const namesMax = 4_096
 
-/** A fake DNS server that resolves every name and reports each query. */
 export class RecordingResolver {
   readonly #onName: (name: string) => void
   readonly #addresses = new Map<string, string>()

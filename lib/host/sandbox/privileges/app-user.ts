@@ -1,3 +1,7 @@
+/**
+ * Resolves the user that an app runs as, and passes the app's variables safely through privileged wrappers.
+ */
+
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { OtaError } from '../../../core/base/errors.ts'

@@ -1,3 +1,9 @@
+/**
+ * Downloads the requested blocks of one core (a hypercore with a release's files) from peers, or from mirrors
+ * if peers stall. A route is one way to get those files, such as a patch; with another left, timeouts are
+ * shorter.
+ */
+
 import type Hypercore from 'hypercore'
 import { assert } from '../../../core/base/assert.ts'
 import type { Bytes } from '../../../core/base/bytes.ts'
@@ -97,7 +103,6 @@ interface BlockRequest {
   readonly resolve: (block: Bytes) => void
 }
 
-/** A sparse download of one core: only the requested blocks are fetched. */
 export class CoreDownload {
   /** Set for a private core. `block` then decrypts; the store keeps the ciphertext. */
   cipher: CoreCipher | null = null

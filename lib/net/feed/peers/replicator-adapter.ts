@@ -1,3 +1,8 @@
+/**
+ * Lets Upswell's own scheduler choose which peer to ask for each block of a hypercore, and batches the
+ * announcements ("have" messages) of the blocks that arrive.
+ */
+
 import type { HypercorePeer, Replicator } from 'hypercore'
 import type { Bytes } from '../../../core/base/bytes.ts'
 import type { Clock } from '../../../core/base/ports.ts'

@@ -1,3 +1,9 @@
+/**
+ * Subclasses of HyperDHT, through which peers find each other, and keep-alives for idle connections.
+ * `DirectDialDht` dials known addresses and sends little while idle. `RendezvousDht` can be a DHT's only
+ * node.
+ */
+
 import { isIPv4 } from 'node:net'
 import HyperDHT, {
   type ConnectOptions,

@@ -1,3 +1,8 @@
+/**
+ * How evidence (small signed records, such as nodes' reports) spreads by gossip: to how many peers an item is
+ * pushed or announced, and how a node requests announced items that its pool (store) lacks.
+ */
+
 import { fromHex, type Bytes } from '../../../core/base/bytes.ts'
 import { evictOldest } from '../../../core/base/collections.ts'
 import { TokenBucket } from '../../../core/base/token-bucket.ts'

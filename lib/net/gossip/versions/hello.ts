@@ -1,3 +1,8 @@
+/**
+ * Builds HELLO, the first gossip message to a peer: protocol versions, features, roles, the clock, a digest
+ * of the node's signed statements, and the release that it runs.
+ */
+
 import { SECOND } from '../../../core/base/units.ts'
 import { wireVersions } from '../../../core/records/frames/connection.ts'
 import {
@@ -15,7 +20,6 @@ import { offersProof } from '../membership-proof.ts'
 import { learnsAddresses, type GossipOptions } from '../options.ts'
 import { newestBeacon } from '../search/newest-beacon.ts'
 
-/** Builds the HELLO that this node sends when a channel opens. */
 export function buildHello(
   context: GossipContext,
   options: GossipOptions,

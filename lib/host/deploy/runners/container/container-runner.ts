@@ -1,3 +1,8 @@
+/**
+ * The runner for releases that are container images: checks what the host needs, prepares and removes the
+ * images' layers, and runs hooks (a release's commands that check, copy or migrate its data) in containers.
+ */
+
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import { orNull } from '../../../../core/base/errors.ts'
@@ -250,7 +255,7 @@ function bind(source: string, destination: string, isWritable: boolean): BindMou
   return { source, destination, isWritable }
 }
 
-/** The old version loses its files when it stops, so it keeps running if the new one could not get them. */
+/** Checks for space first: files outside volumes are lost once the old container stops. */
 async function checkVolumeRoom({ home, spec }: Installation): Promise<void> {
   const state = join(home.gens.folder, 'live')
   const check = async () => await checkRoomForVolumes(home.path, state, settingsOf(spec).volumes)
