@@ -48,6 +48,8 @@ export class App extends FakeDeployer {
   startDelayMs = 0
   /** The releases that the operator's settings have refused. */
   readonly refused = new Set<string>()
+  /** The releases that were installed when a cluster member's app exited. */
+  readonly crashed = new Set<string | undefined>()
   /** How often a process has become healthy. */
   healthyStarts = 0
   readonly runs = new RunKeeper()

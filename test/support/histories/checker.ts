@@ -333,13 +333,17 @@ export class Checker {
   onResult(release: Published, result: RolloutResult, { known, named }: LackReport): void {
     const { seq, build, isAborted, mayHalt } = release
     const hasServed = release.servedMs > 0 || this.members.some(({ runs }) => runs === release.name)
+    // In a cluster, crashes of several members count against the release, whatever has caused them.
+    const crashed = this.#network.hosts
+      .filter((host) => host instanceof Server)
+      .filter(({ app }) => app.crashed.has(release.name))
     const truths: Partial<Record<RolloutResult, boolean>> = {
       completed:
         seq === 1 ||
         release.isVouchedFor ||
         ((release.looksGood || release.isImmediate) && hasServed),
       halted: mayHalt,
-      failed: release.failedOn.size > 0,
+      failed: release.failedOn.size > 0 || crashed.length > 1,
       stalled:
         mayHalt ||
         release.forged === 'failure' ||

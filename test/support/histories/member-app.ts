@@ -22,7 +22,6 @@ export class MemberApp extends App {
   downSinceMs: number | null = null
   busySinceMs: number | null = null
   wasBusy = false
-  crashes = 0
   /** When a process was last declared healthy. */
   healthyMs = -Infinity
   bootedMs = -Infinity
@@ -73,7 +72,7 @@ export class MemberApp extends App {
   override tell(event: Parameters<App['tell']>[0]): void {
     if (event.tag === 'healthy') this.onServing()
     if (event.tag === 'healthy') this.healthyMs = this.#network.nowMs
-    if (event.tag === 'exited') this.crashes++
+    if (event.tag === 'exited') this.crashed.add(this.pointer?.release)
     if (event.tag === 'exited') this.downSinceMs ??= this.#network.nowMs
     super.tell(event)
   }

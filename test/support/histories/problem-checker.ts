@@ -13,7 +13,7 @@ import { MemoryDisk } from '../core/memory-disk.ts'
 import type { Checker } from './checker.ts'
 import type { Cluster } from './cluster.ts'
 import { OperatedApp } from './inputs/operated-app.ts'
-import { MemberApp, memberApp } from './member-app.ts'
+import { MemberApp } from './member-app.ts'
 import type { Host, Network } from './network.ts'
 import { observerOf } from './publisher.ts'
 import { Server } from './server.ts'
@@ -201,8 +201,12 @@ export class ProblemChecker {
       waiting: isAnyHindered,
       stalled: (this.#hinderedMs.get(server) ?? 0) > recentMs,
       quorum:
-        network.hosts.filter((host) => host instanceof Server && memberApp(host).crashes > 0)
-          .length > 1,
+        network.hosts.filter(
+          (host) =>
+            host instanceof Server &&
+            host.app instanceof MemberApp &&
+            host.app.crashed.has(subject?.name)
+        ).length > 1,
       canary: (isAnyHindered || hasAnyFailed) && subject === runs,
       behind: subject !== undefined && subject.seq >= (runs?.seq ?? 0) && subject !== runs
     }
