@@ -64,13 +64,10 @@ test('relative links and anchors in the documentation resolve', (t) => {
   t.absent(linkResolves('README.md', '#missing'), 'a missing anchor is detected')
 })
 
-test('the README leads to every page', (t) => {
-  const reached = new Set(['README.md'])
+test('the README or the architecture leads to every page', (t) => {
+  const reached = new Set(['README.md', 'lib/README.md'])
   for (const page of reached) {
-    for (const link of linksOf(page)) {
-      const target = join(dirname(page), link.replace(/#.*/, ''))
-      if (pages.includes(target)) reached.add(target)
-    }
+    for (const target of targetsOf(page)) if (pages.includes(target)) reached.add(target)
   }
   t.alike(
     pages.filter((page) => !reached.has(page)),
@@ -81,6 +78,40 @@ test('the README leads to every page', (t) => {
 test('spec/README.md lists every specification', (t) => {
   const listed = linksOf('spec/README.md').filter((link) => !link.startsWith('../'))
   t.alike([...listed, 'README.md'].toSorted(), readdirSync('spec').toSorted())
+})
+
+/** The files that a page links to, relative to the repository's root. */
+function targetsOf(page: string): readonly string[] {
+  return linksOf(page).map((link) => join(dirname(page), link.replace(/#.*/, '')))
+}
+
+test('the index of the reference lists every page of it', (t) => {
+  const listed = new Set(['docs/reference/README.md', ...targetsOf('docs/reference/README.md')])
+  t.alike(
+    pagesIn('docs/reference').filter((page) => !listed.has(page)),
+    []
+  )
+})
+
+test('no page of the package links to lib/, whose sources it lacks', (t) => {
+  const linksToLib = (page: string): boolean => targetsOf(page).some((to) => to.startsWith('lib/'))
+  t.alike(
+    manualPages().filter((page) => !page.startsWith('lib/') && linksToLib(page)),
+    []
+  )
+  t.ok(linksToLib('lib/README.md'), 'such a link is detected')
+})
+
+test('the guides link to the specification only for a proof, a protocol or its terms', (t) => {
+  const allowed = new Set(['spec/clusters.md', 'spec/control-stream.md', 'spec/terms.md'])
+  const guides = pagesIn('docs').filter((page) => !/reference\/|benchmarks/.test(page))
+  const linked = guides.flatMap(targetsOf).filter((target) => target.startsWith('spec/'))
+  t.ok(linked.length > 0)
+  t.alike(
+    linked.filter((target) => !allowed.has(target)),
+    [],
+    'facts for users go to docs/reference/'
+  )
 })
 
 test('the paths that the READMEs of lib name exist', (t) => {
