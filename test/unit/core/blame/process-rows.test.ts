@@ -525,7 +525,7 @@ const wrongAnswers: Readonly<Record<string, object>> = {
 }
 
 function isCaught(row: Decision, wrong: object): boolean {
-  const right = { ...row }
+  const right = { fault: undefined, ...row }
   Object.assign(row, wrong)
   try {
     return scenarios.some(([name, expected, play]) => name === row.name && play() !== expected)

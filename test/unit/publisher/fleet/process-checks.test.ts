@@ -43,7 +43,9 @@ test('status lists each process with what judged it on any node', (t) => {
     })
   })
   const rollouts = [{ ...fleet.rollouts[0]!, processes: combineChecks(nodes, 'two') }]
-  t.alike(statusLines({ ...fleet, rollouts }).slice(3, 7), [
+  const lines = statusLines({ ...fleet, rollouts })
+  const first = lines.findIndex((line) => line.startsWith('judged by'))
+  t.alike(lines.slice(first, first + 4), [
     'judged by   web: requests, errors in its output, a probe',
     '            mailer: errors in its output, activity',
     '            video: nothing (it only had to keep running)',
