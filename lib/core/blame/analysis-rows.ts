@@ -76,7 +76,22 @@ export interface AnalysisFacts {
 
 export type AnalysisRow = FaultRow<AnalysisFacts, 'test-previous' | 'ask' | 'wait' | 'continue'>
 
-export const untestableRow = 'finding-without-rollback'
+/** Decides about failed requests on a node that cannot roll back. */
+export const untestableRow = 'gross-without-rollback'
+
+/** One rule under three names, which `why --json` and log events print. */
+function askWithoutRollback(
+  name: string,
+  signal: NonNullable<AnalysisRow['when']['signal']>
+): AnalysisRow {
+  return {
+    name,
+    when: { signal, oldVersion: 'untestable' },
+    action: 'ask',
+    explanation:
+      'The node cannot roll back to rule out an outage or an old fault, so it blocks the rollout and asks the signers.'
+  }
+}
 
 const whileNewVersionServes: readonly AnalysisRow[] = [
   {
@@ -177,16 +192,9 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     explanation: 'The finding may be intended, so the node blocks the rollout and asks the signers.'
   },
   // An outage causes errors too, of any share and for any time.
-  {
-    name: untestableRow,
-    when: {
-      signal: ['requests', 'new-paths', 'error-lines', 'connections', ...guessedSignals],
-      oldVersion: 'untestable'
-    },
-    action: 'ask',
-    explanation:
-      'The node cannot roll back to rule out an outage or an old fault, so it blocks the rollout and asks the signers.'
-  },
+  askWithoutRollback(untestableRow, 'requests'),
+  askWithoutRollback('new-paths-without-rollback', 'new-paths'),
+  askWithoutRollback('output-without-rollback', ['error-lines', 'connections', ...guessedSignals]),
   {
     name: 'lasting-without-rollback',
     when: { oldVersion: 'untestable', symptom: 'lasting' },

@@ -51,7 +51,7 @@ const requires = section('requires', {
   daemon: versionNumber.or(''), // Minimum version of Upswell.
   os: identifiers, // Operating systems, such as `linux`.
   arch: identifiers, // Architectures, such as `x64`.
-  // Minimum version of Node, such as `>=20`. It does not apply on Bare.
+  // Minimum version of Node, such as `>=26`. It does not apply on Bare.
   node: text(32, /^>=[0-9]+(\.[0-9]+){0,2}$/).or('')
 })
 

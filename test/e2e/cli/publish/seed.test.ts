@@ -45,12 +45,7 @@ test('a seeded release reaches a peer and counts as a copy', { timeout: 400_000 
   t.is(joined['trust'], 1)
   const once = await signers.run('b', 'rollout', 'status', ...peers, '--timeout', '5s')
   t.is(once.exit, 0)
-  t.ok(
-    once.stdout
-      .split('\n')
-      .some((line) => line.startsWith(`stable  ${release.slice(0, 8)}  "1.0.0"`)),
-    once.stdout
-  )
+  t.ok(/^rollout +1\.0\.0 is published/m.test(once.stdout), once.stdout)
 
   const again = ['commit', 'r1.req', 'r1.sig', '-y', ...peers]
   const absent = await signers.run('b', ...again, '--json')

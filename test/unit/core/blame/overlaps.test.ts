@@ -43,12 +43,14 @@ const permitted: Readonly<Record<string, string>> = {
   'serving-member': 'recent-crash-loop still-serving',
   'recent-crash-loop': 'still-serving',
   accepted: `lost-with-rollback symptom-ended follower-readings old-worker-running
-    finding-in-rollback resource-use guess-in-hotfix guess finding-without-rollback
+    finding-in-rollback resource-use guess-in-hotfix guess gross-without-rollback new-paths-without-rollback
+    output-without-rollback
     lasting-without-rollback regression old-version-no-better new-paths-returned both-measure-worse new-routes-returned
     errors-in-hotfix
     no-block-of-hotfix only-blocks`,
   'lost-with-rollback': `symptom-ended old-worker-running finding-in-rollback guess-in-hotfix
-    guess finding-without-rollback lasting-without-rollback regression old-version-no-better
+    guess new-paths-without-rollback output-without-rollback
+    lasting-without-rollback regression old-version-no-better
     new-paths-returned both-measure-worse
     no-block-of-hotfix only-blocks`,
   'old-bug': 'migration-or-outage attempt-after-outage both-fail',
@@ -64,25 +66,30 @@ const permitted: Readonly<Record<string, string>> = {
   'change-after-widening': 'attempt-after-outage',
   'verify-never-passed': 'never-attributed',
   'symptom-ended': `old-worker-running finding-in-rollback resource-use guess-in-hotfix
-    finding-without-rollback regression old-version-no-better
+    gross-without-rollback new-paths-without-rollback
+    output-without-rollback regression old-version-no-better
     new-routes-returned
     errors-in-hotfix`,
   'follower-readings': 'finding-in-rollback regression old-version-no-better',
-  'old-worker-running': `finding-in-rollback guess-in-hotfix guess finding-without-rollback
+  'old-worker-running': `finding-in-rollback guess-in-hotfix guess output-without-rollback
     lasting-without-rollback regression old-version-no-better`,
-  'finding-in-rollback': `resource-use guess-in-hotfix guess finding-without-rollback
+  'finding-in-rollback': `resource-use guess-in-hotfix guess gross-without-rollback new-paths-without-rollback
+    output-without-rollback
     lasting-without-rollback regression old-version-no-better new-paths-returned new-routes-returned
     errors-in-hotfix`,
-  'old-version-no-better': `new-paths-returned finding-without-rollback resource-use
+  'old-version-no-better': `new-paths-returned gross-without-rollback new-paths-without-rollback
+    output-without-rollback resource-use
     guess-in-hotfix guess lasting-without-rollback regression
     new-routes-returned
     errors-in-hotfix`,
   'new-paths-returned': 'regression',
-  'resource-use': `guess-in-hotfix guess finding-without-rollback lasting-without-rollback
+  'resource-use': `guess-in-hotfix guess output-without-rollback lasting-without-rollback
     regression`,
-  'guess-in-hotfix': 'guess finding-without-rollback lasting-without-rollback regression',
-  guess: 'finding-without-rollback regression',
-  'finding-without-rollback': 'lasting-without-rollback',
+  'guess-in-hotfix': 'guess output-without-rollback lasting-without-rollback regression',
+  guess: 'output-without-rollback regression',
+  'gross-without-rollback': 'lasting-without-rollback',
+  'new-paths-without-rollback': 'lasting-without-rollback',
+  'output-without-rollback': 'lasting-without-rollback',
   'first-install-collision': 'database-is-ahead',
   'release-command-in-outage': 'migration-lock',
   'test-beside': 'test-by-rollback',
@@ -115,7 +122,7 @@ const permitted: Readonly<Record<string, string>> = {
     never-attributed attempt-after-outage`,
   'standstill-on-both': `migration-or-outage readings-changed change-before-release
     never-attributed attempt-after-outage`,
-  'new-routes-returned': `finding-without-rollback lasting-without-rollback regression
+  'new-routes-returned': `gross-without-rollback lasting-without-rollback regression
     errors-in-hotfix`,
   'errors-in-hotfix': `regression`,
   'usual-errors': `incident-before-release migration-or-outage both-fail readings-changed

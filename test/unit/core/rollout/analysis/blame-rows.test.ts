@@ -193,17 +193,9 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   'resource-use': ['blocked', () => stateAfter([busy, app(2, { memoryBytes: 1e9 })])],
   'guess-in-hotfix': ['blocked', () => stateAfter([busy, idle, idle], { isHotfix: true })],
   guess: ['blocked', () => stateAfter([busy, idle])],
-  'finding-without-rollback': [
-    'blocked,blocked,blocked',
-    () =>
-      [
-        [busy, failing],
-        [site(0), crawled],
-        [site(0), site(40)]
-      ]
-        .map((steps) => stateAfter(steps, noRollback))
-        .join()
-  ],
+  'gross-without-rollback': ['blocked', () => stateAfter([site(0), site(40)], noRollback)],
+  'new-paths-without-rollback': ['blocked', () => stateAfter([site(0), crawled], noRollback)],
+  'output-without-rollback': ['blocked', () => stateAfter([busy, failing], noRollback)],
   'lasting-without-rollback': [
     'failed',
     () => stateAfter([site(0), slowSite, slowSite], noRollback)
@@ -243,7 +235,7 @@ test('the analysis names the row that answers a regression in requests', (t) => 
   const contexts = [{}, noRollback, { isRollback: true }]
   t.alike(
     contexts.map((context) => after([site(0), site(40)], context).view.decidedBy),
-    ['regression', 'finding-without-rollback', 'finding-in-rollback']
+    ['regression', 'gross-without-rollback', 'finding-in-rollback']
   )
 })
 

@@ -104,7 +104,7 @@ test('a node that cannot roll back asks, whatever share fails, and never blames 
     const node = passedNode(membersOf([{ step: 'testing' }]))
     node.context = { ...node.context, canRollBack: false }
     t.ok(node.serve(site(failures), failures < 50 ? 10 * MINUTE : 2 * MINUTE).view.hold)
-    t.is(node.serve(site(failures), HOUR).view.decidedBy, 'finding-without-rollback')
+    t.is(node.serve(site(failures), HOUR).view.decidedBy, 'gross-without-rollback')
     t.is(stepOf(node.analysis, settings, false), 'failing', 'no follower starts')
   }
 })
