@@ -93,8 +93,9 @@ test('the index of the reference lists every page of it', (t) => {
   )
 })
 
+const linksToLib = (page: string): boolean => targetsOf(page).some((to) => to.startsWith('lib/'))
+
 test('no page of the package links to lib/, whose sources it lacks', (t) => {
-  const linksToLib = (page: string): boolean => targetsOf(page).some((to) => to.startsWith('lib/'))
   t.alike(
     manualPages().filter((page) => !page.startsWith('lib/') && linksToLib(page)),
     []

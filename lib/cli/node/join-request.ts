@@ -10,7 +10,7 @@ import { joinOfInvite, readInvite } from '../../core/trust/z32-file.ts'
 import type { InviteFile } from '../../core/records/signer-exchange.ts'
 import { parseJoin, type Join } from '../../core/trust/join-string.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
-import { shellJoin } from '../../core/base/format-text.ts'
+import { shellJoin } from '../../core/base/shell.ts'
 import type { Output } from '../shared/output.ts'
 
 export interface JoinRequest {

@@ -1,6 +1,6 @@
 /** Builds the command lines shown in hints, so that they can be pasted into a shell. */
 
-import { shellJoin } from '../../core/base/format-text.ts'
+import { shellJoin } from '../../core/base/shell.ts'
 import { splitAtTerminator, type FlagTable } from './flag-spec.ts'
 
 /** Flags that select the home. */

@@ -15,7 +15,7 @@ import type { CommandHelp } from './help.ts'
 import { createHintCompleter } from './command-hints.ts'
 import { Output, type OutputStream, type OutputValue } from './output.ts'
 import type { InputStream } from './prompt.ts'
-import { passphraseExample } from '../../core/base/format-text.ts'
+import { passphraseExample } from '../../core/base/shell.ts'
 import { suggest } from '../../core/base/suggest.ts'
 
 /** The process environment of a program. Tests supply their own. */

@@ -66,7 +66,7 @@ interface TroubledNode {
  * The channel's problems, with one more if an outage explains some of them. Those stay in the list
  * for programs that watch a node or a kind, and are marked so that views can leave them out.
  */
-export function withOutage(nodes: readonly TroubledNode[]): readonly Problem[] {
+function withOutage(nodes: readonly TroubledNode[]): readonly Problem[] {
   const outage = findOutage(nodes) ?? findPastOutage(nodes)
   const problems = nodes.flatMap(({ subject, problems: own }) =>
     own.map((problem): Problem => {

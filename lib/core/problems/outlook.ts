@@ -71,7 +71,7 @@ const resume = ({ release }: OutlookFacts, purpose: string, exclude: readonly st
   remedy(purpose, { kind: 'resume', release, ...(exclude.length > 0 && { exclude }) })
 
 /** The command that shows the evidence behind the first of the release's problems. */
-export function inspect({ problems, release }: OutlookFacts): Remedy {
+function inspect({ problems, release }: OutlookFacts): Remedy {
   const own = problems.filter((one) => one.release === release)
   return own.flatMap(({ remedies }) => remedies).find(isInspection) ?? showNodes
 }

@@ -2,7 +2,7 @@
  * A problem, the outlook of a rollout, and the commands that help, as they appear in JSON. The browser
  * code shares these types.
  */
-import { shellJoin } from '../base/format-text.ts'
+import { shellJoin } from '../base/shell.ts'
 
 /** What anybody can run on a node's own machine. */
 type OperatorAction =

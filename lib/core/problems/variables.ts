@@ -33,7 +33,7 @@ export function changeFacts(fleet: FleetView, channel: string): readonly ChangeF
     }))
 }
 
-export function hasChange(own: NodeVariables | undefined, { ref }: ChangeFacts): boolean {
+function hasChange(own: NodeVariables | undefined, { ref }: ChangeFacts): boolean {
   return own?.changes.some((one) => one.startsWith(ref)) === true
 }
 

@@ -2,7 +2,7 @@
 import { relative } from 'node:path'
 import { toText } from '../../core/base/bytes.ts'
 import { orNull } from '../../core/base/errors.ts'
-import { shellQuote } from '../../core/base/format-text.ts'
+import { shellQuote } from '../../core/base/shell.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
 import { replacedNodeText } from '../../host/system/proc.ts'

@@ -29,7 +29,7 @@ import { openOrWaitForDisk, waitForDisk } from './wait-for-disk.ts'
 import type { WorkingSettings } from './working-settings.ts'
 
 /** Waits until the machine has the address `host`, which a VPN may assign long after the boot. */
-export async function waitForAddress(
+async function waitForAddress(
   { clock, log }: { readonly clock: Clock; readonly log: Log },
   host: string | null,
   signal: AbortSignal

@@ -3,7 +3,7 @@ import { promisify } from 'node:util'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { alloc, concat, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import { passphraseExample } from '../../core/base/format-text.ts'
+import { passphraseExample } from '../../core/base/shell.ts'
 import { listDescriptors } from './proc.ts'
 import { errnoOf } from './system-errors.ts'
 

@@ -1,5 +1,5 @@
 /** Drafts statements that announce, schedule and cancel eras. */
-import { shellQuote } from '../../core/base/format-text.ts'
+import { shellQuote } from '../../core/base/shell.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { DAY, HOUR, PPM } from '../../core/base/units.ts'
 import type { Era } from '../../core/records/authority/era.ts'

@@ -1,5 +1,6 @@
 /** Counts a draft's signatures against the quorums it needs. */
-import { escapeText, shellQuote } from '../../core/base/format-text.ts'
+import { escapeText } from '../../core/base/format-text.ts'
+import { shellQuote } from '../../core/base/shell.ts'
 import { equal, toHex, type Bytes, compareText } from '../../core/base/bytes.ts'
 import { DelegatingError, OtaError } from '../../core/base/errors.ts'
 import { decodeEntry, normaliseEntries } from '../../core/records/authority/signature-entries.ts'

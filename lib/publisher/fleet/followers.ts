@@ -16,10 +16,6 @@ import type { FollowerSummary, NodeList, NodeRow } from './types.ts'
 
 const versionsMax = 4
 
-export function withoutFollowers(nodes: readonly NodeRow[]): readonly NodeRow[] {
-  return nodes.filter(({ follower }) => follower !== true)
-}
-
 /** The nodes that warnings name. In a channel without members, the followers are the whole fleet. */
 export function monitoredNodes(nodes: readonly NodeRow[]): readonly NodeRow[] {
   const withMembers = new Set(nodes.filter(({ member }) => member).map(({ channel }) => channel))

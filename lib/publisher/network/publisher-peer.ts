@@ -1,4 +1,4 @@
-import { shellQuote } from '../../core/base/format-text.ts'
+import { shellQuote } from '../../core/base/shell.ts'
 import { toHex, equal, alloc, type Bytes } from '../../core/base/bytes.ts'
 import { DelegatingError, isOtaError, OtaError } from '../../core/base/errors.ts'
 import type { Log } from '../../core/base/ports.ts'

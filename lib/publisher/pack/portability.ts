@@ -1,5 +1,6 @@
 /** Advice for a folder that is packed on one system and runs on another. */
-import { escapeText, shellQuote } from '../../core/base/format-text.ts'
+import { escapeText } from '../../core/base/format-text.ts'
+import { shellQuote } from '../../core/base/shell.ts'
 import type { Manifest } from '../../core/artifact/manifest.ts'
 import { toText } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'

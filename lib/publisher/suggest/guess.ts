@@ -1,4 +1,4 @@
-import { shellQuote } from '../../core/base/format-text.ts'
+import { shellQuote } from '../../core/base/shell.ts'
 import type { Persist } from '../../core/records/ota-json/types.ts'
 import type { StopSignal } from '../pack/queue-signals.ts'
 

@@ -26,7 +26,7 @@ test('the checks of an image run in its container, and nothing is left', options
     state: { class: 'none' }
   }
   writeFileSync(join(root, 'ota.json'), JSON.stringify(ota))
-  const env = { PATH: process.env['PATH'], HOME: scratch, TMPDIR: scratch }
+  const env = { PATH: process.env['PATH'], HOME: scratch, TMPDIR: scratch, XDG_CACHE_HOME: root }
   const args = [resolve('dist/bin/ota-publish.js'), 'try', layout]
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { env, encoding: 'utf8' })
   t.is(status, 1, stdout + stderr)

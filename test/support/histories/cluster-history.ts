@@ -18,7 +18,7 @@ export function drawClusterHistory(seed: number): HardHistory {
 }
 
 /** The members sign a chain, and can stop signing at any age while they stay healthy. */
-export function drawChainHistory(seed: number): HardHistory {
+function drawChainHistory(seed: number): HardHistory {
   const random = new SeededRandom(seed + 2 ** 25)
   const oneOf = <T>(list: readonly T[]): T => list[Math.floor(random.next() * list.length)]!
   const within = (seconds: number): number => Math.ceil(random.next() * seconds) * SECOND

@@ -1,7 +1,8 @@
 /** `ota-node setup`: makes this machine a node, as a systemd service. */
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { formatTable, shellQuote } from '../../../core/base/format-text.ts'
+import { formatTable } from '../../../core/base/format-text.ts'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { validateConfig } from '../../../host/config/read-config.ts'

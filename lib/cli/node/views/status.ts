@@ -1,4 +1,5 @@
-import { escapeText, formatTable, pluralize, shellQuote } from '../../../core/base/format-text.ts'
+import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { describeChecks } from '../../../core/records/process-checks.ts'
 import { checksOf } from '../../../core/rollout/analysis/view.ts'
 import { busyText, describePlannedSwitch, isBusy } from '../../../core/cutover/guard/wait-text.ts'

@@ -6,7 +6,7 @@
 
 import { feedKey } from '../../../core/artifact/core-hasher.ts'
 import { DelegatingError, OtaError } from '../../../core/base/errors.ts'
-import { shellQuote } from '../../../core/base/format-text.ts'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { DAY } from '../../../core/base/units.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'

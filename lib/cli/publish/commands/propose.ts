@@ -1,4 +1,5 @@
-import { escapeText, shellQuote } from '../../../core/base/format-text.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import {
   decodeUserText,

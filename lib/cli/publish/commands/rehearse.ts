@@ -5,7 +5,8 @@
 
 import { alloc, fromText } from '../../../core/base/bytes.ts'
 import { orNull, OtaError } from '../../../core/base/errors.ts'
-import { formatTable, pluralize, shellJoin } from '../../../core/base/format-text.ts'
+import { formatTable, pluralize } from '../../../core/base/format-text.ts'
+import { shellJoin } from '../../../core/base/shell.ts'
 import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import { PPM } from '../../../core/base/units.ts'
 import { planRules } from '../../../core/evidence/modes.ts'

@@ -23,7 +23,8 @@ import {
   requireQuorum,
   tally
 } from '../../../publisher/drafts/tally.ts'
-import { escapeText, pluralize, shellJoin, shellQuote } from '../../../core/base/format-text.ts'
+import { escapeText, pluralize } from '../../../core/base/format-text.ts'
+import { shellJoin, shellQuote } from '../../../core/base/shell.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import {
   checkBeforeSigning,

@@ -1,4 +1,5 @@
-import { escapeText, shellJoin, shellQuote } from '../../../core/base/format-text.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import { shellJoin, shellQuote } from '../../../core/base/shell.ts'
 import { equal, toHex } from '../../../core/base/bytes.ts'
 import { attempt, commandsForOthers, isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { SECOND } from '../../../core/base/units.ts'

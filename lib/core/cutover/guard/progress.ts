@@ -7,7 +7,7 @@
 import { DAY, MINUTE, SECOND } from '../../base/units.ts'
 import type { WorkState } from '../../records/frames/group.ts'
 
-export const progressTimes = {
+const progressTimes = {
   /** A reading is late only after its usual gap plus this time, which allows for one scrape without a rise. */
   slackMs: 5 * SECOND,
   /** A member says `rising` for this long after a rise. A late member must ask more often than that. */

@@ -14,7 +14,7 @@ import type { RoleRecord } from './role-record.ts'
 import type { Freshness, WithholdingClaim } from './types.ts'
 
 /** The state is stale after six missed beacons, and frozen after a day without any. */
-export const staleMs = HOUR
+const staleMs = HOUR
 const frozenMs = DAY
 
 /**

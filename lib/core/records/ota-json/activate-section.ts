@@ -1,5 +1,5 @@
 /** Declares the command of a data release that makes an existing service load the files. */
-import { shellQuote } from '../../base/format-text.ts'
+import { shellQuote } from '../../base/shell.ts'
 import { boolean, portlessCommand, seconds, section } from './shape.ts'
 
 export const activate = section('activate', {

@@ -31,7 +31,7 @@ import { intermittentProgress } from './intermittent-progress.ts'
 import { finalVerdictsOf, isMember, majorityVerdictOf, namedIn } from './verdicts.ts'
 
 /** Whether more nodes say that the rollout has completed than contradict that. */
-export function isCompletedByMajority(input: MembersInput, facts: ReleaseFacts): boolean {
+function isCompletedByMajority(input: MembersInput, facts: ReleaseFacts): boolean {
   const { completed } = input.pool.finalVerdicts(facts.hex)
   if (!hasWitness(input, facts)) return false
   // A large fleet has verdicts only from the drawn nodes, so only those are compared.

@@ -105,7 +105,7 @@ export function findStall(context: RolloutContext, run: Run): Wait | null {
 }
 
 /** What the rollout lacks other than time and the end of a pause or brake, or null. */
-export function missingApproval(context: RolloutContext, run: Pick<Run, 'phase'>): Wait | null {
+function missingApproval(context: RolloutContext, run: Pick<Run, 'phase'>): Wait | null {
   const { input, facts, wakeup } = context
   const { startAtMs } = facts.rollout.policy.time
   if (startAtMs > input.nowMs && !wakeup.reached(startAtMs)) return null

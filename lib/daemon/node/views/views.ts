@@ -238,9 +238,9 @@ export interface QueuedView {
 export interface WhyView {
   /** This node's canary analysis of the release, if any. */
   readonly analysis?: AnalysisView
-  /** The rule of `core/blame/` that last decided about the release here, and its explanation. */
+  /** The row of the table of blame that last decided about the release here, and its explanation. */
   readonly decision?: { readonly row: string; readonly text: string }
-  /** The rule of `core/grounds/` that allowed this node to switch to the release, or is about to. */
+  /** The rule that allowed this node to switch to the release, or is about to. */
   readonly ground?: { readonly name: string; readonly text: string }
   readonly release: string | null
   readonly label: string

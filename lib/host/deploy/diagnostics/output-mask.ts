@@ -37,7 +37,7 @@ interface Stream {
   readonly parts: readonly ByteRange[]
 }
 
-export function streamsOf(log: Buffer): readonly Stream[] {
+function streamsOf(log: Buffer): readonly Stream[] {
   if (!log.includes(' | ')) return [{ bytes: log, parts: [{ start: 0, end: log.length }] }]
   const byPrefix = new Map<string, { start: number; end: number }[]>()
   for (let start = 0, end = 0; start < log.length; start = end) {

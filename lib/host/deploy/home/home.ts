@@ -1,7 +1,7 @@
 import * as fs from 'node:fs/promises'
 import { lchown, readdir, statfs } from 'node:fs/promises'
 import { join, dirname } from 'node:path'
-import { shellQuote } from '../../../core/base/format-text.ts'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { replaceLink } from './replace-link.ts'
 import { OtaError, attempt, isOtaError } from '../../../core/base/errors.ts'
 import { diskMarginBytes } from '../../../core/base/limits.ts'

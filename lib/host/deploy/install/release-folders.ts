@@ -1,4 +1,4 @@
-import { shellQuote } from '../../../core/base/format-text.ts'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'

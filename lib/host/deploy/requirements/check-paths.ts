@@ -2,7 +2,7 @@
 import { constants } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { shellQuote } from '../../../core/base/format-text.ts'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { formatSize } from '../../../core/base/units.ts'
 import type { AppUser } from '../../sandbox/privileges/app-user.ts'
 import { outputAs } from '../../sandbox/privileges/home-access.ts'

@@ -44,7 +44,7 @@ export async function planCopy(from: string): Promise<CopyPlan> {
 }
 
 /** Whether a path lies in one of the folders that are left out. */
-export function isExcluded(path: string, excluded: readonly string[]): boolean {
+function isExcluded(path: string, excluded: readonly string[]): boolean {
   return excluded.includes('.') || isInAny(excluded, path)
 }
 

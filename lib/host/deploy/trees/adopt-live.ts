@@ -1,7 +1,7 @@
 /** Makes what an operator has put at `state/live` the generation that the app uses. Deletes no data. */
 import * as fs from 'node:fs/promises'
 import { basename, dirname, join, sep } from 'node:path'
-import { shellQuote } from '../../../core/base/format-text.ts'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { listFiles } from '../../system/app-files.ts'
 import { unlessGone } from '../../system/files.ts'
 import {

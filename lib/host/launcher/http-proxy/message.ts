@@ -235,7 +235,7 @@ export function requestTrailers(list: readonly string[]): readonly string[] {
   return list.filter((_, index) => !isForwardingHeader(list[index - (index % 2)] ?? ''))
 }
 
-export function encodeFields(list: readonly string[]): string {
+function encodeFields(list: readonly string[]): string {
   let text = ''
   for (let index = 0; index < list.length; index += 2)
     text += `${list[index]}: ${list[index + 1]}\r\n`

@@ -1,7 +1,7 @@
 /** Makes sure that the app user can reach the home. */
 import { chmod, mkdir, realpath, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { shellJoin, shellQuote } from '../../../core/base/format-text.ts'
+import { shellJoin, shellQuote } from '../../../core/base/shell.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { AppCommandRunner } from './app-command-runner.ts'
 import { onDisk } from '../../system/system-errors.ts'

@@ -2,7 +2,7 @@
 import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
-import { shellQuote } from '../../../core/base/format-text.ts'
+import { shellQuote } from '../../../core/base/shell.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { errnoOf, onDisk, diskError } from '../../system/system-errors.ts'
 import type { AppUser } from './app-user.ts'

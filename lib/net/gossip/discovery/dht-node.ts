@@ -27,7 +27,7 @@ import { dialFailureOf } from './no-peers.ts'
 import type { StaticPeer } from './peer-address.ts'
 
 /** A NAT may forget an idle UDP mapping after 30 seconds. */
-export const keepAliveMs = 20 * SECOND
+const keepAliveMs = 20 * SECOND
 const ticksPerKeepAlive = 4
 
 type IdleConnection = Pick<Connection, 'sendKeepAlive' | 'rawBytesRead'>

@@ -11,7 +11,7 @@ const shownMax = 5
 /** Renders the recommended command, or nothing if the page already shows it. */
 type Recommend = (remedies: readonly Remedy[]) => ComponentChild
 
-export function toneOfProblem({ severity }: Problem): Tone {
+function toneOfProblem({ severity }: Problem): Tone {
   return severity === 'critical' ? 'bad' : 'warn'
 }
 

@@ -73,7 +73,7 @@ async function missingForNetwork(): Promise<ContainerObstacle | null> {
 }
 
 /** `subject` is `isolated` for such a container. */
-export async function checkNetwork(subject: string): Promise<Fault | null> {
+async function checkNetwork(subject: string): Promise<Fault | null> {
   const obstacle = (await missingForNetwork()) ?? (await tryNetwork(subject === 'isolated'))
   return obstacle && { reason: 'runtime', ...obstacle }
 }

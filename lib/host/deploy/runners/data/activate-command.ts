@@ -1,7 +1,7 @@
 /** Runs the `activate` command of a release once. */
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { shellQuote } from '../../../../core/base/format-text.ts'
+import { shellQuote } from '../../../../core/base/shell.ts'
 import type { Reason } from '../../../../core/cutover/failure-reasons.ts'
 import {
   activateText,

@@ -1,5 +1,5 @@
 import { basename, join } from 'node:path'
-import { shellQuote } from '../../../../core/base/format-text.ts'
+import { shellQuote } from '../../../../core/base/shell.ts'
 import { isDataRelease } from '../../../../core/records/ota-json/data-release.ts'
 import { unreachable } from '../../../../core/base/assert.ts'
 import { inBackground } from '../../../../core/base/resource.ts'

@@ -81,7 +81,7 @@ interface Seen extends Pick<ReadingWindow, 'durationMs' | 'trends' | 'areTrusted
   readonly isFollower: boolean
 }
 
-export function isExempt(
+function isExempt(
   { isFollower }: Pick<Seen, 'isFollower'>,
   { isHotfix, isRollback }: AnalysisContext
 ): boolean {
@@ -94,15 +94,12 @@ function allTrends({ trends, upgradedTrends = [] }: Seen): readonly Trends[] | n
 }
 
 /** Adds a window to the time for which the node has reported the reading as worse. */
-export function aged(worse: WorseReading | null, durationMs: number): WorseReading | null {
+function aged(worse: WorseReading | null, durationMs: number): WorseReading | null {
   return worse && { ...worse, forMs: worse.forMs + durationMs }
 }
 
 /** Whether the signers have accepted the worse reading, by a `widen` issued since the node reported it. */
-export function isAccepted(
-  { declared, confirmations }: Analysis,
-  context: AnalysisContext
-): boolean {
+function isAccepted({ declared, confirmations }: Analysis, context: AnalysisContext): boolean {
   const worse = declared?.worse ?? null
   return worse !== null && confirmations === 0 && context.widenAgeMs <= worse.forMs
 }

@@ -113,7 +113,7 @@ export interface OtherNodes {
 }
 
 /** A node notices a rise within a minute, and its cause takes some seconds to reach all nodes. */
-export const toleranceMs = 70 * SECOND
+const toleranceMs = 70 * SECOND
 /**
  * The rises of another node that this one must have missed to be behind: `old` if one of them is older than
  * the grace time (a restart can lose one), and otherwise `any`.

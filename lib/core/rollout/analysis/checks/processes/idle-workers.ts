@@ -83,7 +83,7 @@ function activityOf(durationMs: number, count: (measure: Measure) => number): Ac
 
 export const noActivity = activityOf(0, () => 0)
 
-export function perSecond(activity: Activity, measure: Measure): number {
+function perSecond(activity: Activity, measure: Measure): number {
   return activity.durationMs === 0 ? 0 : (activity[measure] * SECOND) / activity.durationMs
 }
 
@@ -128,7 +128,7 @@ export function recordActivities(
 }
 
 /** One worker's blocks, oldest first. Empty if it has not been running lately. */
-export function blocksOf(history: readonly Activities[], name: string): readonly Activity[] {
+function blocksOf(history: readonly Activities[], name: string): readonly Activity[] {
   // The last block may hold only the handover.
   if (!history.slice(-2).some((block) => block.has(name))) return []
   const blocks: Activity[] = []
@@ -187,7 +187,7 @@ function isBatch(now: Activity, whenIdle: Activity): boolean {
 }
 
 /** Whether a worker does none of its usual work. More must have ended than its logging. */
-export function isIdle(now: Activity, usual: Activity): boolean {
+function isIdle(now: Activity, usual: Activity): boolean {
   type Compared = keyof typeof significant
   const counts = (measure: Compared): boolean => perInstance(usual, measure) >= significant[measure]
   const fell = (measure: Compared, { shares }: IdlePattern): boolean =>
