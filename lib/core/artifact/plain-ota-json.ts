@@ -13,7 +13,7 @@ import {
   type Expansion
 } from '../records/ota-json/editor-forms.ts'
 
-/** The full text of a file in the short form; null for any other file. */
+/** Expands a file in the short form, which people may write for a web app; null for any other file. */
 export function expandedOtaJson(bytes: Bytes, expansion?: Expansion): string | null {
   return orNull(() => expandShortForm(parseOtaJson(bytes), expansion), 'BAD_TREE')
 }

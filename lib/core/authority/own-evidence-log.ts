@@ -99,7 +99,7 @@ export class OwnEvidenceLog {
   }
 }
 
-/** A node may sign only one record per key. A stage can have one verdict of each kind. */
+/** Identifies a draft: a node may sign only one record for it. A stage can have one verdict of each kind. */
 export function draftKey({ subject, stage, interval, seq, body }: EvidenceDraft): string {
   const kind = body.tag === 'verdict' ? body.verdict.word : body.tag
   return [kind, subject.join('.'), stage, interval, seq].join(' ')

@@ -1,7 +1,7 @@
 import { formatDuration } from './quantities.ts'
 import { SECOND, formatSize } from './units.ts'
 
-/** Formats `12.0 MB of 95.0 MB, 7 s left`. The estimate assumes a constant rate, after a second. */
+/** Formats `12.0 MB of 95.0 MB, 7 s left`. The estimate appears after a second and assumes a steady rate. */
 export function formatProgress(bytes: number, totalBytes: number, elapsedMs: number): string {
   const sizes = `${formatSize(bytes)} of ${formatSize(totalBytes)}`
   if (bytes === 0 || bytes >= totalBytes || elapsedMs < SECOND) return sizes

@@ -69,7 +69,7 @@ export function isUpgrading({ state }: NodeFacts): boolean {
   return state === 'downloading' || state === 'upgrading'
 }
 
-/** Whether the node keeps the release despite a finding, and asks the signers about it. */
+/** Whether the node keeps a release that its analysis has found fault with, and asks the signers. */
 export function asksAbout(node: NodeFacts, release: string): boolean {
   const isLeaving = node.state === 'rolling-back'
   return node.release === release && !isLeaving && node.faults?.finding?.state === 'question'
@@ -145,7 +145,7 @@ export interface ChangeFacts {
   readonly verdict: Verdict | null
 }
 
-/** As a node reports them: the state, and the newest changes that its app has worked with. */
+/** A node's report on the channel's variables: their state, and the newest changes its app worked with. */
 export type NodeVariables = { readonly state: string; readonly changes: readonly string[] }
 
 export interface ChannelFacts {
@@ -215,7 +215,7 @@ export interface FleetFacts {
   readonly channels: readonly ChannelFacts[]
   /** Absent if its expiry is reported elsewhere. */
   readonly trust?: TrustFacts | undefined
-  /** Whether the list is read on its only node, which changes the commands. */
+  /** Whether a node lists its own problems. The remedies then name commands to run on that node. */
   readonly isLocal?: boolean
 }
 

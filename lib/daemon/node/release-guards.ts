@@ -18,9 +18,9 @@ export type GuardResult =
 
 /**
  * Checks again that a release may be installed, since the trust may have changed during its
- * download. The checks cover signatures, brakes, attestations, freshness, abort and pause. `decide`
- * applies the same checks, so it will not ask again for a release that fails here. A rollback skips
- * these checks.
+ * download. The checks cover signatures, brakes, attestations, freshness, abort and pause. `decide`,
+ * which chooses the release to install, applies the same checks, so it will not choose one that fails here.
+ * A node's own return to its previous version skips these checks.
  */
 export function evaluateGuards(
   input: AuthorityCheckInput,

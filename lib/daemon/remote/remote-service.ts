@@ -1,4 +1,7 @@
-/** Answers the signers' requests for logs, a restart, the end of a run or a move. It runs no command of theirs. */
+/**
+ * Answers the signers' requests to send logs, restart the app, stop a job or the release command, or move
+ * this node to another invite. It runs no command of theirs.
+ */
 import { alloc, equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { evictOldest } from '../../core/base/collections.ts'
 import { errorMessage, isOtaError, orNull } from '../../core/base/errors.ts'
@@ -84,7 +87,7 @@ export interface RemoteServiceDeps extends Pick<LogStreamDeps, 'read' | 'hide'> 
 }
 
 interface Session {
-  /** The latest, whose path the answers take. */
+  /** The session's latest request. Answers travel back through the peers that relayed it. */
   request: RemoteRequest
   untilMs: number
   seq: number
@@ -93,7 +96,7 @@ interface Session {
 export class RemoteService {
   readonly #deps: RemoteServiceDeps
   readonly #tickets: RestartTickets
-  /** By process, so that no request gets the result of another. */
+  /** By name of the job to stop, so that no request gets the result for another job. */
   readonly #stopTickets = new Map<string, RestartTickets>()
   readonly #sessions = new Map<string, Session>()
   readonly #closing = new AbortController()

@@ -37,7 +37,10 @@ export class WorkingSettings {
   readonly #path: string
   readonly #inputs: ConfigInputs
   readonly #launcher = `${process.ppid} ${startTime(process.ppid)}`
-  /** Set while the daemon runs on the previous settings. `refused` passed validation, but failed. */
+  /**
+   * Set while the daemon runs on the previous settings. `refused` holds the new settings, encoded, if they
+   * passed validation but the daemon could not start with them.
+   */
   #fallback: { readonly text: string; readonly refused: string | null } | null = null
 
   constructor(disk: Disk, home: string, inputs: ConfigInputs) {
@@ -77,7 +80,7 @@ export class WorkingSettings {
     const isReloaded = this.#fallback !== null
     const loaded = await attempt(async () => {
       const result = await validateConfig(this.#inputs)
-      // The next start waits for this file, which may be on a mount that comes and goes.
+      // The next start waits for a missing environment file, which may be on a mount that comes and goes.
       return result.lacksEnvFile === true && !isReloaded ? null : requireValid(result)
     })
     if (isOtaError(loaded)) return { text: loaded.message, isReloaded }

@@ -1,6 +1,7 @@
 /**
  * Orders the release commands (such as database migrations) of a new fleet, so that they run one at a time.
  * Each node publishes its command's phase in its status, and reads the others' to see who goes first.
+ * `findOtherCommands` tells whether this node's failed command may have met another node's database lock.
  */
 import { compare, equal, type Bytes } from '../../core/base/bytes.ts'
 import { isWithdrawn, type Reporter } from '../../core/evidence/reports/reporter.ts'

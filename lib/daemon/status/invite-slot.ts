@@ -24,13 +24,13 @@ export interface SlotView {
   readonly isRevoked?: boolean
   /** Files on this machine with an invite that can claim another slot. */
   readonly inviteFiles?: readonly string[]
-  /** Set if a removed enroller can read releases through this invite. */
+  /** Set if the holder of a removed key for issuing invites can decrypt private releases through this one. */
   readonly exposed?: true
 }
 
 /**
  * Reports whether this node is counted in its slot. Two nodes that claim one slot, such as clones
- * of an image, are both excluded, and neither can detect that locally.
+ * of an image, are both excluded. Each learns of that only when the other's claim arrives from a peer.
  */
 export function inviteSlotStatus(
   { pair, membership }: Pick<Identity, 'pair' | 'membership'>,

@@ -33,7 +33,7 @@ export interface UnitFile {
   readonly text: string
 }
 
-/** Exit codes that a restart cannot fix: invalid configuration and unsupported era. */
+/** Exit codes that a restart cannot fix: invalid configuration (2) and `ERA_UNSUPPORTED` (40). */
 const fatalExitCodes = '2 40'
 /** The launcher enforces `stop.timeout` itself; this exceeds the longest one plus the drain. */
 const stopSeconds = 3_700
@@ -111,7 +111,7 @@ export function isOutdatedUnit(found: string, text: string): boolean {
   return stableLines(found) === stableLines(text)
 }
 
-/** Tells the generated order from one that the operator has added. */
+/** Marks the generated `After=` line, to tell it from one that the operator has added. */
 const persistComment = '# The disk of persist/'
 
 /** The generated lines that some version lacks or writes differently. */
@@ -178,7 +178,7 @@ function unitSection(unit: UnitOptions, role: string): string[] {
     `RequiresMountsFor=${mounted.map(quotePath).join(' ')}`,
     // Only an order: without the disk, the node must run in order to report that and to wait for it.
     ...(persistMount === null ? [] : [persistComment, `After=${mountUnit(persistMount)}`]),
-    // Removing the package leaves the unit.
+    // The unit remains when the package is removed, and must then not start.
     `ConditionPathExists=${program.at(-1)?.replaceAll('%', '%%')}`,
     'StartLimitIntervalSec=0',
     ''

@@ -1,4 +1,8 @@
-/** Counts the groups of a channel as the stop guard on its nodes does, from their reports. */
+/**
+ * A group is the nodes of a channel, or those with the same `groupBy` label. A node may stop its app only
+ * while fewer than `maxUnavailable` others of its group are unavailable. This repeats the nodes' count from
+ * their reports, so that the publisher can tell whether a rollout has to wait.
+ */
 import type { Bytes } from '../../core/base/bytes.ts'
 import { DAY } from '../../core/base/units.ts'
 import { countsIn, groupId, hasRoom } from '../../core/cutover/guard/group-count.ts'
@@ -23,7 +27,7 @@ export interface GroupCount {
   readonly members: number
   readonly maxUnavailable: number
   readonly available: readonly GroupNode[]
-  /** Completes "waits for", if no available member may stop. Escape it for a terminal. */
+  /** Text to follow "waits for", if no available member may stop; else null. Escape it for a terminal. */
   readonly awaited: string | null
 }
 
@@ -35,7 +39,8 @@ export function countGroups(nodes: readonly GroupNode[], next?: NextLimit): read
   return [...new Set(askers.map(groupOf))].map((id) => {
     const counted = members.filter((node) => countsIn(id, groupOf(node)))
     const reports = askers.flatMap(({ group }) => (group?.id === (id ?? '') ? group : []))
-    // Nodes remember a silent member until it is revoked. Before that, they know those of the last day.
+    // A size that nodes report includes silent members until they are revoked. If no node reports this
+    // group yet, count the members that were heard in the last day.
     const size =
       reports.length > 0
         ? Math.max(...reports.map((group) => group.members))
@@ -50,7 +55,11 @@ export function countGroups(nodes: readonly GroupNode[], next?: NextLimit): read
   })
 }
 
-/** A silent member cannot state its operator's label, unless the nodes have asked for it earlier. */
+/**
+ * Returns each node's group under the next release's `groupBy`. Nodes learn a label that an operator has set
+ * by asking that member. So only its invite's labels place an offline member, unless this `groupBy` is
+ * already in force and the nodes have stored its answer.
+ */
 function groupsUnder(
   members: readonly GroupNode[],
   { network, groupBy, inviteLabelsOf }: NextLimit

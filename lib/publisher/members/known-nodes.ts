@@ -10,7 +10,7 @@ import { revokedSlotsOf, type Revocations } from '../../core/trust/revocations.t
 import { extendWatched, watchedFormat, type WatchedTime } from './watched-time.ts'
 
 const maxNodes = 8_192
-/** Members that have not been seen for `departedAfterMs`, besides one for each invite in use. */
+/** How many members unseen for `departedAfterMs` are kept, besides the last of each unrevoked invite. */
 const maxDeparted = 256
 const departedAfterMs = 30 * DAY
 const maxNames = 8
@@ -71,7 +71,7 @@ export async function readKnownNodes(publisher: PublisherContext): Promise<reado
   return (await readFile(publisher)).nodes
 }
 
-/** Null if a version before 0.19.0 wrote the file. */
+/** When somebody was listening for nodes. Null if the file lacks that, as before version 0.19.0. */
 export async function readWatchedTime(publisher: PublisherContext): Promise<WatchedTime | null> {
   return (await readFile(publisher)).watched ?? null
 }

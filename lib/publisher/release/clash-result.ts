@@ -1,4 +1,7 @@
-/** Describes a clash of release numbers, and how it ends a command. */
+/**
+ * Describes a clash, and how it ends a command. In a clash, releases share a number or a draw number (an
+ * index of random values), and nodes install none of them. A release queued behind them waits too.
+ */
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases, conflictingReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'

@@ -67,7 +67,11 @@ const ordinary: AnalysisContext = {
   hasReleaseCommand: false
 }
 
-/** Runs one node's production analysis on modelled traffic. */
+/**
+ * Simulates how one node judges a new release. It feeds modelled traffic, one time window after another, to
+ * the code with which real nodes compare the release with the old version. After a regression the node rolls
+ * back, and if the old version works (step `works`), it waits for its turn at a second attempt.
+ */
 export class SimulatedAnalysis {
   readonly #traffic: Pick<TrafficModel, 'sample'>
   readonly #workload: Workload
@@ -105,8 +109,9 @@ export class SimulatedAnalysis {
   }
 
   /**
-   * The events of an attempt that starts at `startMs`, including those of its watch. The node rolls back at
-   * `regressed`. Take the next event only at the time of the last, since `membersAt` is called then.
+   * The events of an attempt that starts at `startMs`, including the watch for late regressions after a
+   * pass. The node rolls back at `regressed`. Resume the generator only when the simulation has reached the
+   * `atMs` of its last event, since it then calls `membersAt` for the other members' statuses at that time.
    */
   *events(
     startMs: number,
@@ -152,7 +157,8 @@ export class SimulatedAnalysis {
         const samples = this.#samples(before, nowMs, durationMs, nowMs - switchedMs)
         const window = { durationMs, samples, context }
         attempt = observeTraffic(before, window, settings)
-        // The analysis runs ahead of the other members, until a window's result depends on them.
+        // This node is simulated ahead of the others. If the window's result depended on them, wait until
+        // they have reached the end of the window, and judge it again with their statuses.
         if (hasLooked) {
           yield { atMs: nowMs + durationMs, state, step, runsRelease }
           members = membersAt(nowMs + durationMs)

@@ -1,4 +1,7 @@
-/** Gives the monitor's service a home of its own, which has no keys. */
+/**
+ * The monitor is the systemd service that keeps the dashboard and its webhook running. This gives it a home
+ * (state folder) of its own, which has no signing keys.
+ */
 import { join } from 'node:path'
 import { OtaError, orNull } from '../../../core/base/errors.ts'
 import {

@@ -67,8 +67,9 @@ export function withVerify(ext: readonly Ext[]): readonly Ext[] {
 }
 
 /**
- * Whether `ota.json` has `verify.peer` or a reading that shows work. These checks are `active` if the
- * release before it has them too. Nodes read `ota.json` itself; estimates and waits read this.
+ * Whether `ota.json` has `verify.peer`, or a metric whose fall is bad and which so shows that the app works.
+ * These checks are `active` if the release before it has them too. Nodes take the checks from `ota.json`
+ * itself; this flag serves to estimate a rollout's duration and to decide how long to wait.
  */
 export function workChecksOf({ ext }: Pick<Policy, 'ext'>): 'none' | 'declared' | 'active' {
   const bytes = ext.find(({ tag }) => tag === policyTags.workChecks)?.bytes
@@ -108,7 +109,7 @@ export function withFirstStage(ext: readonly Ext[], leastMs: number): readonly E
   return withTag(ext, policyTags.firstStage, encodeWhole(ms, leastMs, 'firstStage'))
 }
 
-/** Whether the channel has members that are often offline, which the hourly count of nodes soon misses. */
+/** Whether nodes must expect a member to go first even if they see none, as members are often offline. */
 export function hasTesters({ ext }: Pick<Policy, 'ext'>): boolean {
   return hasTag(ext, policyTags.testers)
 }

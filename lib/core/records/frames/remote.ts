@@ -32,7 +32,7 @@ const requestFields = {
   lines: uint,
   sinceMs: ms,
   follows: bool,
-  /** For a restart: what the node has just handed out. It accepts each once. */
+  /** For `restart` and `stop-run`: the random value in the node's `ticket` reply. It acts on each once. */
   ticket: opt(fixed(16)),
   signer: key
 }
@@ -43,7 +43,10 @@ const signedRequest = tagged(
   withArgument(struct({ network: id, ...requestFields }))
 )
 
-/** A `move` ends with the node's new membership and keys, sealed for that node, and a `stop-run` with a name. */
+/**
+ * Appends the action's argument to a request. For `move` it is the node's new membership and keys, sealed for
+ * that node. For `stop-run` it is the name of the job or release command to stop.
+ */
 function withArgument<T extends { readonly action: string }>(
   codec: Codec<T>
 ): Codec<T & { readonly grant?: Bytes; readonly process?: string }> {
@@ -87,7 +90,7 @@ const reply = struct({
   seq: uint,
   /** The node's clock. */
   nowMs: ms,
-  /** `lines` announces more earlier lines, and `current` that there are none. */
+  /** For logs, `lines` means that more lines follow at once, and `current` that the reader has caught up. */
   state: oneOf([
     'refused',
     'lines',

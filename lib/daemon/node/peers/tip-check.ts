@@ -1,6 +1,7 @@
 /**
- * Keeps a member whose reading is far from that of the others, such as one that is still syncing its
- * chain, from being the first to upgrade. It could not tell whether the release follows the chain.
+ * Some apps report a rising metric, such as the height of a blockchain's tip (its newest block). A node whose
+ * value is far from the other members', for example while it syncs, could not tell whether a new release
+ * keeps up. So it asks for their values before it upgrades first, and if it is `away`, lets another go first.
  */
 import type { Clock } from '../../../core/base/ports.ts'
 import type { ProgressAnswer } from '../../../core/rollout/analysis/checks/declared/peer-progress.ts'

@@ -21,7 +21,7 @@ interface StopCausesDeps {
   readonly clock: Clock
   readonly authority: Pick<Authority, 'trustState'>
   readonly channel: string
-  /** The releases of `apply --now`. */
+  /** The releases that the operator has told this node to install with `apply --now`. */
   readonly appliedNow: () => readonly string[]
 }
 
@@ -49,7 +49,7 @@ export class StopCauses {
     return state.pointer !== null && this.isAborted(state.pointer.release) ? 'undo' : 'verdict'
   }
 
-  /** The cause of the handover that the op is waiting for. */
+  /** The cause of the handover that `op`, the upgrade or restart in progress, is waiting for. */
   ofUpgrade({ op }: CutoverState): StopCause {
     if (op === null || isRestartOp(op)) return 'change'
     if (this.#isForced(op.release)) return 'forced'
