@@ -1,3 +1,4 @@
+/** The command line's last step for a draft (a statement prepared for signing): publishing it. */
 import { dirname, join } from 'node:path'
 import { isZero, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, type OtaError } from '../../core/base/errors.ts'

@@ -1,4 +1,7 @@
-/** Tells the signers of an era how many followers lack it. */
+/**
+ * Tells the signers of an era (a fleet-wide switch of the app's behaviour) how many followers run a release
+ * that does not support it. Followers are nodes without an invite, which the usual count omits.
+ */
 import { toHex } from '../../core/base/bytes.ts'
 import { attempt, isOtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
@@ -14,7 +17,7 @@ import { cachedOtaJson } from '../../publisher/pack/pack.ts'
 import type { CommandContext } from '../shared/program.ts'
 import type { SyncedView } from './synced-view.ts'
 
-/** Anyone can claim to run any release, and must not make a signer download them all. */
+/** Limits downloads of releases, since anyone can claim to run any release. */
 const downloadsMax = 4
 
 export type SupportOf = (era: {

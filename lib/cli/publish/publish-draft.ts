@@ -1,4 +1,7 @@
-/** Signs and publishes a decision if this home can, and otherwise says how to. */
+/**
+ * Signs and publishes a draft (a statement that still needs signatures) if the local keys suffice. Otherwise
+ * it passes the draft on to the other signers, or says how to.
+ */
 import { resolve } from 'node:path'
 import { OtaError, isOtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'

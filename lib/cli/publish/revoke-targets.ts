@@ -1,4 +1,4 @@
-/** Finds the invites and slots that the arguments of `revoke` stand for. */
+/** Resolves the arguments of `revoke` to invites and their slots (numbered places, one for each node). */
 import type { RevokeTarget } from '../../publisher/drafts/revoke.ts'
 import { escapeText, listFirst } from '../../core/base/format-text.ts'
 import {

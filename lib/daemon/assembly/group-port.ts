@@ -1,4 +1,7 @@
-/** Connects the stop guard to the network and the installed releases. */
+/**
+ * The stop guard lets a node stop its app only while enough other nodes of its group (cluster) are available.
+ * This gives it access to those nodes, the app's health and the limits in each release's `ota.json`.
+ */
 import { orNull } from '../../core/base/errors.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { RunnerStatus } from '../../host/deploy/runners/registry.ts'

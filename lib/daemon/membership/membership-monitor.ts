@@ -1,3 +1,4 @@
+/** Keeps a node's membership valid: its certificate for one slot (numbered place) of an invite. */
 import { join } from 'node:path'
 import { alloc, equal, fromText, toText } from '../../core/base/bytes.ts'
 import { maxClockSkewMs } from '../../core/evidence/gossip-interface.ts'
@@ -79,7 +80,7 @@ function replacementSlot(
   const { trustState } = authority
   const revokedMs = revokedAtMs(trustState, certificate)
   if (config.slot !== null) return null
-  // A node that may itself have been meant stays out, even if it has the invite.
+  // A revocation that may be newer than the certificate may target this node, so it takes no other slot.
   if (revokedMs !== null && certificate.issuedMs <= revokedMs + maxClockSkewMs) return null
   const members = pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
   const claims = members

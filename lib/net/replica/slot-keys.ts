@@ -1,4 +1,4 @@
-/** Stores the keys with which a member reads private releases. */
+/** Stores the keys that let a member read private releases. Each slot (place) of an invite has its own. */
 import { equal, fromText, type Bytes, toText } from '../../core/base/bytes.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'

@@ -1,4 +1,7 @@
-/** Keeps a decision's draft and signatures in its author's home, so that its command can be repeated. */
+/**
+ * Saves a draft (a statement that still needs signatures) with those collected so far in its author's folder,
+ * so that repeating the command continues it.
+ */
 import { equal, fromText, toHex, toText } from '../../core/base/bytes.ts'
 import { attempt, isOtaError, orNull } from '../../core/base/errors.ts'
 import { DAY } from '../../core/base/units.ts'

@@ -1,4 +1,7 @@
-/** Drafts statements that announce, schedule and cancel eras. */
+/**
+ * Builds the unsigned statements that announce, schedule and cancel an era: a change of the app's behaviour
+ * that all nodes make at the same time. Each era gets a bit, with which nodes report their support hourly.
+ */
 import { shellQuote } from '../../core/base/shell.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { DAY, HOUR, PPM } from '../../core/base/units.ts'

@@ -1,4 +1,4 @@
-/** Refuses a draft that statements signed since have made wrong. */
+/** Refuses a draft (a statement prepared for signing) that statements signed since have made wrong. */
 import { compare, equal, toHex } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText, listFirst, pluralize } from '../../core/base/format-text.ts'

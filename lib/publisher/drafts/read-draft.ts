@@ -1,4 +1,4 @@
-/** Resolves the draft that a user names by a request file or a statement id. */
+/** Loads the draft (a statement to be signed) that a user names by a request file or a statement id. */
 import { DelegatingError, orNull } from '../../core/base/errors.ts'
 import type { PublisherContext } from '../context.ts'
 import { draftFromStatement, readRequest, type Draft } from './request.ts'

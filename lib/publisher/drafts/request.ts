@@ -1,4 +1,7 @@
-/** Drafts, and the request and answer (signature) files exchanged to sign them. */
+/**
+ * Defines a draft: a statement, such as a release or an abort, that still needs signatures. A request file
+ * carries it to another signer, and an answer file carries that signer's signature back.
+ */
 import { basename, dirname, join } from 'node:path'
 import { unreachable } from '../../core/base/assert.ts'
 import { equal, type Bytes } from '../../core/base/bytes.ts'
@@ -25,7 +28,6 @@ import type { PublisherContext } from '../context.ts'
 import { readFileOfKind } from '../keys/card.ts'
 import type { ReleaseAnswer } from './orphaned-releases.ts'
 
-/** A statement awaiting signatures. */
 export interface Draft {
   readonly statement: Statement
   readonly body: KnownBody

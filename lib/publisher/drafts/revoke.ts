@@ -1,3 +1,4 @@
+/** Builds the unsigned statement that revokes an invite, or some of its slots (one for each node). */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import {

@@ -1,4 +1,7 @@
-/** Selects keys for a draft and signs it. */
+/**
+ * Selects local keys for a draft (a statement that still needs signatures), and signs it. A release may name
+ * draw signers, who each add a one-time random value that helps to decide the order of its rollout.
+ */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { encodeEntry } from '../../core/records/authority/signature-entries.ts'

@@ -1,4 +1,7 @@
-/** Counts a draft's signatures against the quorums it needs. */
+/**
+ * Counts the signatures of a draft (a statement being signed) against the quorums it needs. Also finds the
+ * missing draws: the random values that named signers contribute to a release's rollout order.
+ */
 import { escapeText } from '../../core/base/format-text.ts'
 import { shellQuote } from '../../core/base/shell.ts'
 import { equal, toHex, type Bytes, compareText } from '../../core/base/bytes.ts'

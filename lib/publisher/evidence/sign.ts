@@ -1,4 +1,7 @@
-/** Signs brakes, attestations and beacons. */
+/**
+ * Signs the records that need only one key: brakes (temporary blocks of a rollout), attestations (results of
+ * rebuilding a release) and beacons (periodic summaries from which nodes notice a missing update).
+ */
 import { equal, alloc, type Bytes } from '../../core/base/bytes.ts'
 import { SECOND, DAY } from '../../core/base/units.ts'
 import {

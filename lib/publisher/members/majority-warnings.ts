@@ -1,4 +1,7 @@
-/** Warns of groups whose `handover.maxUnavailable` leaves no majority running. */
+/**
+ * Warns if upgrades may leave no majority of a group running. A group is the nodes of a channel, or those
+ * with the same `groupBy` label, of which `handover.maxUnavailable` may be stopped at once.
+ */
 import { equal } from '../../core/base/bytes.ts'
 import { escapeText, listFirst, pluralize } from '../../core/base/format-text.ts'
 import { countsIn } from '../../core/cutover/guard/group-count.ts'
@@ -17,7 +20,6 @@ interface Member {
   readonly group?: NodeGroup | undefined
 }
 
-/** One warning for each such group. */
 export function majorityWarnings(
   nodes: readonly Pick<NodeRow, 'name' | 'channel' | 'group' | 'revoked'>[]
 ): readonly string[] {

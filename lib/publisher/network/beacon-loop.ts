@@ -1,3 +1,4 @@
+/** Publishes beacons: periodic signed summaries, from which a node can tell that it is missing an update. */
 import type { Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { sleep } from '../../core/base/sleep.ts'
@@ -21,7 +22,6 @@ export interface BeaconDeps {
   /** Stored evidence, including this key's beacons. */
   readonly storedEvidence: () => readonly PersistedRecord[]
   readonly publish: (evidence: Evidence) => Promise<unknown>
-  /** Called after each beacon is published. */
   readonly onPublished: (evidence: Evidence) => void
 }
 

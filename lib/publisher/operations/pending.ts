@@ -1,4 +1,4 @@
-/** Keeps each channel's unpublished draft, so that a repeated command continues it. */
+/** Saves each channel's draft (unpublished release), so that a repeated command continues it. */
 import * as json from '../../core/records/json-format.ts'
 import { presets } from '../../core/rollout/plan/presets.ts'
 import { alloc, equal, fromText, toHex, toText, type Bytes } from '../../core/base/bytes.ts'

@@ -1,4 +1,4 @@
-/** Signs a draft with the keys of a home. */
+/** Signs a draft (a statement that still needs signatures) with the keys in this publisher's folder. */
 import type { PublisherContext } from '../context.ts'
 import type { Draft } from '../drafts/request.ts'
 import type { KeyInfo } from '../keys/key-codec.ts'

@@ -1,4 +1,4 @@
-/** Moves the servers of one invite to another. */
+/** Moves running servers from one invite to another, giving each a slot (numbered place) in the new one. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { sleep } from '../../core/base/sleep.ts'

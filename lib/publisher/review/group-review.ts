@@ -1,4 +1,7 @@
-/** Tells the signers how many members a release stops at once, and whether any may stop now. */
+/**
+ * Tells the signers how many members a release stops at once, and whether any may stop now. The limit applies
+ * to each group: the nodes of a channel, or those with the same `groupBy` label.
+ */
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { escapeText, listFirst, pluralize } from '../../core/base/format-text.ts'
 import { defaultLimit, hasDefaultLimit } from '../../core/cutover/guard/group-count.ts'

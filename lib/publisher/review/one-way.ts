@@ -1,4 +1,7 @@
-/** Says what a one-way change of data or a floor means for a release, an abort or a rollback. Safe for a terminal. */
+/**
+ * Explains what prevents a rollback: an irreversible (one-way) change of the app's data, or a floor, the
+ * oldest release that nodes may install. The texts are safe for a terminal.
+ */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { escapeText, listFirst } from '../../core/base/format-text.ts'
 import type { Floor } from '../../core/records/authority/common-fields.ts'

@@ -1,4 +1,7 @@
-/** Moves a new node to another slot while `setup` still has the invite. */
+/**
+ * An invite has numbered slots, one for each node, and a new node picks one at random. If that slot is taken
+ * or revoked, this moves the node to another while `setup` still has the invite.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MINUTE } from '../../../core/base/units.ts'
 import { readMembership } from '../../../daemon/identity/key-backup.ts'

@@ -1,3 +1,4 @@
+/** A beacon is a periodic signed summary, from which a node can tell that it is missing an update. */
 import { OtaError } from '../../../core/base/errors.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 import { maxClockSkewMs as aheadMsMax } from '../../../core/evidence/gossip-interface.ts'

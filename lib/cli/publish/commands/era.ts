@@ -1,3 +1,7 @@
+/**
+ * The `ota-publish era` commands. An era is a change of the app's behaviour that all nodes make at the same
+ * time. Signers announce it, and set its date once enough nodes report that their release supports it.
+ */
 import { OtaError } from '../../../core/base/errors.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 import {

@@ -1,3 +1,4 @@
+/** Lets a repeated command keep its earlier draft: a statement that is still collecting signatures. */
 import type { Bytes } from '../../../core/base/bytes.ts'
 import { findContinued, intentOf } from '../../../publisher/cosigning/stored-requests.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'

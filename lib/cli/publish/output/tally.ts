@@ -1,3 +1,4 @@
+/** The `--json` output for a draft (a statement being signed): its id and its count of signatures. */
 import type { Bytes } from '../../../core/base/bytes.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
 import { weakestQuorum, type SignatureCount } from '../../../publisher/drafts/tally.ts'

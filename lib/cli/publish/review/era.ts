@@ -1,3 +1,4 @@
+/** Formats eras (fleet-wide switches of the app's behaviour) for signers, `era show` and `--json`. */
 import { OtaError } from '../../../core/base/errors.ts'
 import type { Era } from '../../../core/records/authority/era.ts'
 import type { Readiness } from '../../../core/rollout/eras/fleet-support.ts'

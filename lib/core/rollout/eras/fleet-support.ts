@@ -1,4 +1,7 @@
-/** Estimates from censuses how much of the fleet supports an era. */
+/**
+ * Estimates how much of the fleet supports an era, a change of the app's behaviour that all nodes make at the
+ * same time. It counts censuses: hourly samples of nodes, which report one bit for each era.
+ */
 import { DAY, PPM } from '../../base/units.ts'
 import type { CensusMember } from '../../evidence/census/census-set.ts'
 import type { Pool } from '../../evidence/pool.ts'

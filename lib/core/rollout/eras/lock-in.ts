@@ -1,4 +1,7 @@
-/** The majority signalling by which a fleet confirms (locks in) an era's date. */
+/**
+ * An era is a change of the app's behaviour that all nodes make at the same time. If its date is conditional,
+ * a majority must confirm it (lock it in), by a bit in their hourly reports (the census).
+ */
 import { DAY, PPM } from '../../base/units.ts'
 import type { EraPlan } from './plans.ts'
 

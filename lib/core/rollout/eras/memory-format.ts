@@ -1,4 +1,6 @@
-/** The on-disk JSON format of `EraMemory`. */
+/**
+ * The JSON file in which a node stores its state of each era (a fleet-wide switch of the app's behaviour).
+ */
 import * as json from '../../records/json-format.ts'
 import type { EraDate, EraPlan } from './plans.ts'
 import type { EraMemory, StoredEra } from './memory.ts'

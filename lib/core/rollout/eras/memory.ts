@@ -1,4 +1,7 @@
-/** What a node stores about eras. Kept apart from the format: public types load no package. */
+/**
+ * What a node stores about eras: changes of the app's behaviour that all nodes make at the same time. Kept
+ * apart from the file format, so that public types load no package.
+ */
 import type { EraPlan } from './plans.ts'
 import type { LockInState } from './lock-in.ts'
 

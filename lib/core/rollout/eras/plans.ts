@@ -1,4 +1,7 @@
-/** Derives the ordered list of era plans from signed era statements. */
+/**
+ * An era is a change of the app's behaviour that all nodes make at the same time. This reduces the signed
+ * statements that announce, date or cancel eras to one plan for each era, in order of start.
+ */
 import { toHex } from '../../base/bytes.ts'
 import type { Era } from '../../records/authority/era.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'

@@ -1,4 +1,7 @@
-/** Computes each era's phase from the signed plans, the clock and the app's counters. */
+/**
+ * An era is a change of the app's behaviour that all nodes make at the same time. This computes each era's
+ * phase from the signed plans, the clock, the app's counters and the fleet's support.
+ */
 import {
   initialLockIn,
   needsLockIn,

@@ -1,4 +1,4 @@
-/** The names and values that an app's own metrics may have. */
+/** Limits the names of an app's own metrics, and converts their measured values (readings) for storage. */
 
 /** Readings are stored as integer thousandths, to allow values such as 12.5 ms or an error ratio. */
 export const readingScale = 1_000

@@ -1,4 +1,7 @@
-/** Compares the newest local beacon with the one that a peer reports in HELLO. */
+/**
+ * A beacon is a periodic signed summary, from which a node can tell that it is missing an update. This
+ * compares the newest local beacon with the one that a peer reports in HELLO, its first message.
+ */
 import { alloc } from '../../../core/base/bytes.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { decodeEvidence } from '../../../core/records/evidence/envelope.ts'

@@ -1,4 +1,7 @@
-/** Relays a member's requests to stop its app. See spec/clusters.md. */
+/**
+ * Before a member stops its app, it asks the other nodes of its group (cluster), so that not too many stop at
+ * once. This verifies and relays those signed requests and their answers. See spec/clusters.md.
+ */
 import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
 import {
   groupAnswerFrame,
