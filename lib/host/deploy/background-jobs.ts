@@ -1,4 +1,7 @@
-/** The deployer's slow commands, and the jail that they need. */
+/**
+ * Runs the slow commands of an upgrade in the background: data migrations and test starts (shadows). It also
+ * finds the sandbox (jail) that they need.
+ */
 import { unreachable } from '../../core/base/assert.ts'
 import type { Command } from '../../core/cutover/commands.ts'
 import type { Event } from '../../core/cutover/events.ts'

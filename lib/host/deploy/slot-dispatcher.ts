@@ -14,8 +14,9 @@ interface SlotDispatcherDeps extends Site {
 }
 
 /**
- * Sends each command for an app slot to whatever manages that slot. For a program, that is the
- * supervisor. For a release without a program, it is the `SlotExecutor` of the release's runner.
+ * Sends each command for an app slot to whatever manages that slot. A slot, `a` or `b`, holds one version of
+ * the app, so that two can run during an upgrade. The supervisor manages a program's slot, and the
+ * `SlotExecutor` of the release's runner manages that of a release without a program.
  */
 export class SlotDispatcher {
   readonly #deps: SlotDispatcherDeps

@@ -1,3 +1,7 @@
+/**
+ * An app slot runs one app process in its own process group, and optionally restarts it. The launcher has two
+ * slots, `a` and `b`, so that the old and the new version can run side by side during an upgrade.
+ */
 import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -80,7 +84,6 @@ export interface SlotOptions {
 const closeMs = 10_000
 const portPollMs = 250
 
-/** Runs one app process in its own process group, and optionally restarts it. */
 export class AppSlot {
   /** How its release is stopped when the launcher stops. */
   ending: ShutdownOptions = { drain: null, graceMs: 5_000 }

@@ -72,7 +72,10 @@ const printedMax = 256
 
 class PageTooLarge extends Error {}
 
-/** Takes the readings of one version from its Prometheus endpoint and its commands, until it is gone. */
+/**
+ * Takes the readings of one version until it is gone. A reading is a metric that the release declares, such
+ * as a block height, and comes from the app's Prometheus endpoint or from a command.
+ */
 export class MetricScraper {
   readonly #options: ScraperOptions
   readonly #previous = new Map<string, Scraped>()

@@ -6,7 +6,7 @@ import type { ScrapeResult, ReadFailure } from './metric-scraper.ts'
 /** A reading that failed when it was last taken. */
 export interface ReadingFault extends ReadFailure {
   readonly name: string
-  /** Whether it has `bad`. */
+  /** Whether `ota.json` says which direction is a regression (`bad`), so that versions are compared by it. */
   readonly isCompared: boolean
   readonly atMs: number
   /** It has failed for longer than an app usually needs to offer its metrics after a start. */
@@ -16,7 +16,10 @@ export interface ReadingFault extends ReadFailure {
 const lastingMs = 30 * SECOND
 const releasesMax = 4
 
-/** The readings that the latest process of each recent release does not give. */
+/**
+ * Remembers which readings fail for the latest process of each recent release, and since when. A reading is a
+ * metric that the node takes from the app's metrics page or from a command.
+ */
 export class ReadingFaults {
   readonly #clock: Clock
   readonly #faults = new Map<string, readonly (ReadingFault & { readonly sinceMs: number })[]>()

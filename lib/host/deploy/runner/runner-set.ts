@@ -7,7 +7,7 @@ import type { Program, Runner } from './runner.ts'
 import type { Home } from '../home/home.ts'
 import type { HostFault, RequirementOf } from '../requirements/requirement.ts'
 
-/** Finds the runner of a release. The first one that matches is chosen. */
+/** Finds a release's runner, the code for its kind: process, container or data. The first match is chosen. */
 export class RunnerSet {
   readonly all: readonly Runner[]
 

@@ -1,4 +1,7 @@
-/** The interface between the deployer and each kind of release. See ../README.md. */
+/**
+ * The interface of a runner, which implements one kind of release for the deployer: process, container or
+ * data. See ../README.md.
+ */
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'

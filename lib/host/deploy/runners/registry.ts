@@ -1,4 +1,4 @@
-/** The only file outside a runner's folder that may import it. */
+/** Lists the runners, one for each kind of release. No other file outside a runner's folder may import it. */
 import { RunnerSet } from '../runner/runner-set.ts'
 import { containerRunner } from './container/container-runner.ts'
 import { dataRunner, type DataStatus } from './data/data-runner.ts'

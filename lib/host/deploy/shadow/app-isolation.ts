@@ -1,4 +1,7 @@
-/** How the observer of a shadow starts the app and its probes. */
+/**
+ * Starts the app and its probes without privileges in a shadow, a test start of a new version in a sandbox
+ * (the jail). The observer is the process in the jail that calls this and watches the app.
+ */
 import { accessSync, constants } from 'node:fs'
 import { resolve } from 'node:path'
 import { startProcess, type Started, type StartOptions } from '../../launcher/process/start.ts'

@@ -1,3 +1,7 @@
+/**
+ * The observer of a shadow, a test start of a new version in a sandbox without a network (the jail). It runs
+ * in the jail: it starts the app, probes and measures it for `windowMs`, stops it and reports to the daemon.
+ */
 import type { ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
@@ -61,7 +65,6 @@ const passed: Outcome = { answer: 'pass', reason: null, why: '' }
 const failed = (reason: ObserverReason, why: string): Outcome => ({ answer: 'fail', reason, why })
 const unavailable = (why: string): Outcome => ({ answer: 'unavailable', reason: null, why })
 
-/** Runs inside the jail: starts the app, observes it for the window and reports the result. */
 class AppObserver {
   readonly #job: ShadowJob
   readonly #app: AppIsolation

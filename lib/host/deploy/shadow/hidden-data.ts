@@ -1,6 +1,6 @@
 /**
- * A shadow run gets empty persistent paths, and an empty state folder unless the release declares
- * state. Before its failure counts, it is repeated on copies of what those folders really hold.
+ * A shadow run, a sandboxed test start of a new version, gets empty persistent paths, and an empty state
+ * folder unless the release declares state. Before its failure counts, it is repeated on copies of the data.
  */
 import { realpath } from 'node:fs/promises'
 import { dirname, join } from 'node:path'

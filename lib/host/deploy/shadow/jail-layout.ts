@@ -1,4 +1,7 @@
-/** Builds the mounts, environment and observer job for a shadow's jail. */
+/**
+ * Builds the mounts and environment of the sandbox (jail) for a shadow, which is a test start of a new
+ * version, and the job for the observer, the process in the jail that starts and watches the app.
+ */
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { persistFolder } from '../../../core/artifact/symlink-rules.ts'

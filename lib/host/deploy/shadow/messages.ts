@@ -1,4 +1,7 @@
-/** Messages between the daemon and the observer process in a shadow's jail. */
+/**
+ * A shadow is a test start of a new version in a jail, without traffic or a network. These are the messages
+ * between the daemon and the observer, the process in the jail that starts the app and checks it.
+ */
 import type { Argv } from '../../../core/records/ota-json/types.ts'
 import type { Destination } from '../../sandbox/egress/destination.ts'
 import type { ObservedEgress } from '../../sandbox/egress/verdict.ts'
@@ -10,7 +13,7 @@ import type { Probe } from '../../../core/records/ota-json/probes.ts'
 
 /** Everything the observer needs to run a release. */
 export interface ShadowJob {
-  /** Null disables egress monitoring. */
+  /** Options for recording the app's outbound traffic; null disables that. */
   readonly watch: EgressMonitorOptions | null
   readonly release: string
   readonly gen: string
@@ -44,7 +47,7 @@ export interface ShadowJob {
   readonly limits: Limits
 }
 
-/** Timeouts of the self-check and the shadow probe. */
+/** Timeouts of the last checks: the app's answer to `OTA=shadow-check`, and the `shadow.probe` command. */
 export const selfCheckMs = 10_000
 export const shadowProbeMs = 60_000
 

@@ -1,3 +1,7 @@
+/**
+ * The dependencies of the checks before an install: a migration of a copy of the app's data, and a shadow,
+ * which is a test start of the new version in a sandbox without a network (the jail).
+ */
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
@@ -17,7 +21,7 @@ export interface SnapshotHookJob {
   readonly timeMs: number
 }
 
-/** Runs the shadows of one kind of release. */
+/** Runs the shadows of one kind of release: plain processes or containers. */
 export interface ShadowSandbox {
   /** Its shadows always get a folder with a copy of the state, never the live state or a layer. */
   readonly needsCopy?: true

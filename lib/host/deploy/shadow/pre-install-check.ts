@@ -31,8 +31,9 @@ interface RunningShadow {
 }
 
 /**
- * Tests a release without touching anything live: copies the state, rehearses the migration and
- * runs the shadow. Every command can be repeated, and `end-shadow` cleans up.
+ * Tests a release without touching anything live: copies the app's data, migrates the copy and runs the
+ * shadow, a test start in a sandbox. Every command can be repeated, and `end-shadow` cleans up. An `op` is
+ * the number of an upgrade.
  */
 export class PreInstallCheck {
   readonly #deps: PreInstallOptions

@@ -1,4 +1,4 @@
-/** Stores, reads and formats shadow reports. */
+/** Stores, reads and formats the report of a shadow, which is a test start of a new version in a sandbox. */
 import * as json from '../../../core/records/json-format.ts'
 import { basename, join } from 'node:path'
 import { fromText, toText } from '../../../core/base/bytes.ts'

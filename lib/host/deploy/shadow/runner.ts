@@ -45,8 +45,9 @@ interface Repetition {
 }
 
 /**
- * Runs a release in the jail. If it fails there, the node repeats the run with what the first one
- * lacked, and then tries the running version as a baseline.
+ * Runs a shadow: a test start of a release in a sandbox without a network (the jail). If it fails there, the
+ * node repeats the run with the release command and the app's data, if the first run lacked them. It then
+ * tries the running version as a baseline, since the jail may be the cause.
  */
 export class ShadowRunner {
   readonly #deps: PreInstallOptions

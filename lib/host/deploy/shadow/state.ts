@@ -1,3 +1,7 @@
+/**
+ * Prepares the app's data (state) for a shadow, a test start of a new version in a sandbox (the jail). The
+ * shadow gets an empty folder, a copy, or the live data mounted read-only.
+ */
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import { MIB } from '../../../core/base/units.ts'
@@ -17,7 +21,6 @@ import { interpretHookExit } from '../state/hook-verdict.ts'
 import type { ShadowStateInfo } from './report.ts'
 import type { StateMount } from './jail-layout.ts'
 
-/** The state prepared for a shadow and a migration pre-install check. */
 export interface PreparedState {
   readonly state: StateMount
   /** The folder to rehearse on; null if the state is not migrated. */

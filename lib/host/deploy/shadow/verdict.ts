@@ -1,3 +1,7 @@
+/**
+ * Judges a shadow, a test start of a new version in a sandbox without a network (the jail). There are two
+ * verdicts: whether the app worked, and whether its attempted outbound traffic (egress) was declared.
+ */
 import { findRow } from '../../../core/blame/blame.ts'
 import { newDestinationRows } from '../../../core/blame/other-rows.ts'
 import type { CheckRequirement } from '../../../core/cutover/state.ts'
@@ -15,7 +19,7 @@ export type ShadowReason = ObserverReason | 'phone-home' | 'shadow-write'
 
 export interface ShadowVerdict {
   readonly shadow: ShadowAnswer
-  /** A `fail` without a `reason` is a question for the signers. */
+  /** A `fail` without a `reason` is left to the release's signers to decide. */
   readonly egress: ShadowAnswer
   /** The release ran, but the result says nothing about it. */
   readonly inconclusive: boolean

@@ -19,7 +19,7 @@ export interface HomeContext extends Site {
 /** A release as it is installed on this node. */
 export interface Installation extends Site {
   readonly spec: RunSpec
-  /** Its state generation; empty where none is chosen or needed. */
+  /** The name of its data folder (generation); empty where none is chosen or needed. */
   readonly gen: string
   readonly paths: AppPaths
 }

@@ -1,4 +1,4 @@
-/** The part of a run spec that concerns a release's workers and scheduled jobs. */
+/** The workers and scheduled jobs in a run spec, the record of how to start a release on this machine. */
 import { isDeepStrictEqual } from 'node:util'
 import { listenVariables } from '../../../core/records/ota-json/listen-variables.ts'
 import { mainProcess } from '../../../core/records/ota-json/process-names.ts'

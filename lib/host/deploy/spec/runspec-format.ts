@@ -1,3 +1,7 @@
+/**
+ * The type and JSON format of a run spec, the record of how to start one release on this machine. It combines
+ * the release's `ota.json` with the operator's settings.
+ */
 import * as json from '../../../core/records/json-format.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import type { OwnFiles } from '../../../core/records/ota-json/own-files.ts'

@@ -1,4 +1,7 @@
-/** Merges a release's signed `ota.json` with local configuration into its run spec. */
+/**
+ * Builds a run spec, the record of how to start one release on this machine, by merging the release's signed
+ * `ota.json` with the local configuration.
+ */
 import { join } from 'node:path'
 import { fromText, toText } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'

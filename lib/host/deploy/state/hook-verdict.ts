@@ -17,8 +17,8 @@ const MENDER_RETRY = 21
 const COSMOVISOR = { absent: 1, failed: 30, retry: 31 }
 
 /**
- * Interprets a hook's exit. Any unknown code is a failure, and no native code means "skip".
- * Other dialects apply only to operator hooks.
+ * Interprets a hook's exit. Any unknown code is a failure, and Upswell has no code for "skip". An operator's
+ * hook may also use the exit codes of Cosmovisor or Mender, which `dialect` selects.
  */
 export function interpretHookExit(
   end: ProcessExit,

@@ -65,8 +65,9 @@ const outOfSpace: HookVerdict = {
 }
 
 /**
- * Runs a hook in the jail, without network and with the tree and old state read-only. Mount points
- * are the same on every host, so the output cannot depend on them.
+ * Runs a hook (a release's command that migrates or checks its data) in the jail, a sandbox without a
+ * network. The release's files and the old data are read-only. Mount points are the same on every host, so
+ * the output cannot depend on them.
  */
 export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<HookOutcome> {
   const names = { ...pathVariables(job.reads), ...pathVariables(job.writes) }

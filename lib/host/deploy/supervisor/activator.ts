@@ -17,7 +17,10 @@ export interface Activatable {
   onHealthy: (() => void) | null
 }
 
-/** Activates and deactivates processes: by request at level 2, otherwise by their health. */
+/**
+ * Makes a process the active one in a handover, or has it give up that role. An app of integration level 2
+ * has a control stream, and is asked there. For any other app, being healthy counts as being active.
+ */
 export class Activator {
   readonly #clock: Clock
   readonly #log: Log

@@ -1,4 +1,4 @@
-/** Builds the launcher's complete order for a release. */
+/** Builds an order: the request that tells the launcher how to start a release's processes. */
 import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
 import type { ProbedPorts, ProcessOrder, SpawnOrder } from '../../launcher/types.ts'

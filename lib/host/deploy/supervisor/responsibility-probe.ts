@@ -6,7 +6,10 @@ const pollMs = 60_000
 /** Also the value assumed until the first answer. */
 const maxValue = 100
 
-/** Runs the release's responsibility command every minute. Invalid answers are ignored. */
+/**
+ * Runs the release's `responsibility` command every minute. It prints how much depends on this node, such as
+ * a cluster's leader, and nodes with higher values upgrade later. Invalid answers are ignored.
+ */
 export class ResponsibilityProbe {
   readonly #clock: Clock
   readonly #query: () => Promise<CommandResult>

@@ -1,4 +1,7 @@
-/** Makes what an operator has put at `state/live` the generation that the app uses. Deletes no data. */
+/**
+ * `state/live` links to the app's current data folder (its generation). If an operator has replaced the link
+ * with a folder or another link, this makes the app use that data. Deletes no data.
+ */
 import * as fs from 'node:fs/promises'
 import { basename, dirname, join, sep } from 'node:path'
 import { shellQuote } from '../../../core/base/shell.ts'

@@ -6,7 +6,10 @@ import { RequestMeter, type StreamTotals } from './request-meter.ts'
 import { RouteCounters, type RoutePage } from './route-counters.ts'
 import type { RouteMemory } from './route-memory.ts'
 
-/** Everything that the launcher measures about the release in one slot. */
+/**
+ * Counts the requests, routes and error output of the release in one slot, the launcher's place for one
+ * running version. `generation` rises whenever the counters are reset.
+ */
 export class SlotMeter {
   readonly requests: RequestMeter
   readonly #memory: RouteMemory

@@ -10,7 +10,10 @@ import type { EgressMonitorOptions } from './monitor.ts'
 
 const timeMs = 20_000
 
-/** Tests with one packet whether this host can monitor a jail's network in the given mode. */
+/**
+ * Tests with one packet whether this host can observe outbound traffic in a jail (a sandbox without a
+ * network). Mode `full` records destinations, and `count` only counts packets.
+ */
 export async function canMonitorEgress(
   jail: Jail,
   mode: EgressMonitorOptions['how']

@@ -1,4 +1,4 @@
-/** Builds the `unshare` and `bwrap` command lines that create a jail. */
+/** Builds the `unshare` and `bwrap` command lines that create a jail, a sandbox of Linux namespaces. */
 import * as fs from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { codeRangeBytes } from '../../system/code-range.ts'

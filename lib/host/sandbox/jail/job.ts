@@ -1,4 +1,4 @@
-/** Types that describe a jailed program: mounts, limits and result. */
+/** Types that describe a program in a jail (a sandbox without a network): mounts, limits and result. */
 import type { Bytes } from '../../../core/base/bytes.ts'
 
 /** The UID and GID of `nobody`, which jailed programs run as. */

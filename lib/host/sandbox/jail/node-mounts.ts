@@ -1,3 +1,4 @@
+/** Finds the mounts that make Node and its shared libraries available in a jail (sandbox). */
 import { existsSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname, join, normalize, relative } from 'node:path'
@@ -18,7 +19,6 @@ interface JailedNode {
   readonly places: readonly Mount[]
 }
 
-/** The search path and the mounts that make Node available in a jail. */
 export async function nodeMounts(): Promise<JailedNode> {
   const program = appNode()
   const places = await mountNode(program, jailPrefix)

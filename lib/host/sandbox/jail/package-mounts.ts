@@ -1,4 +1,4 @@
-/** Makes this package's own scripts available inside a jail. */
+/** Makes this package's own scripts available inside a jail (sandbox). */
 import * as fs from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { dirname, join, relative } from 'node:path'

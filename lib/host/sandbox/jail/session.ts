@@ -1,4 +1,4 @@
-/** Runs a long-lived program in a jail and exchanges lines with it. */
+/** Runs a long-lived program in a jail (a sandbox without a network) and exchanges lines with it. */
 import { once } from 'node:events'
 import { Duplex } from 'node:stream'
 import { concat, toText } from '../../../core/base/bytes.ts'

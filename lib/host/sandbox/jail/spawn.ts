@@ -1,3 +1,6 @@
+/**
+ * Spawns the first process of a jail (sandbox), without this process's environment, terminal or open files.
+ */
 import { execFile, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs/promises'

@@ -1,4 +1,4 @@
-/** The parts of the host system that every jail can read. */
+/** The parts of the host system that every jail (sandbox) can read. */
 import { constants } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import type { Mount } from './job.ts'

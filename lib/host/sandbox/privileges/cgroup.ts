@@ -1,4 +1,7 @@
-/** Per-slot cgroups (v2) for resource limits, OOM detection and clean-up. */
+/**
+ * Creates a cgroup (v2) for each slot, the launcher's place for one app process, for resource limits, OOM
+ * detection and clean-up.
+ */
 import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { readCgroup, readProc, type Pid } from '../../system/proc.ts'

@@ -1,4 +1,4 @@
-/** The run spec of an image release. */
+/** Builds and reads the run spec of an image release: the record of how to start it on this machine. */
 import { join } from 'node:path'
 import { OtaError } from '../../../../core/base/errors.ts'
 import { decodeImageMetadata, imageMetadataFile } from '../../../../core/records/image/metadata.ts'

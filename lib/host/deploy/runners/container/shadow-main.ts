@@ -1,4 +1,7 @@
-/** Observes the shadow of an image. It is process 1 of a namespace that holds the container. */
+/**
+ * Entry point of the process that starts and watches an image's container in a shadow, a test start without a
+ * network. It is process 1 of a namespace that holds the container.
+ */
 import { readlinkSync } from 'node:fs'
 import { execInContainer } from '../../../container/command.ts'
 import { containerCommand } from '../../../container/helper.ts'

@@ -1,4 +1,7 @@
-/** Runs the shadow of an image in a container, on a copy of its volumes. */
+/**
+ * Runs a shadow (a test start without a network) of an image release in a container, on a copy of its
+ * volumes.
+ */
 import { mkdir } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 import { assert } from '../../../../core/base/assert.ts'

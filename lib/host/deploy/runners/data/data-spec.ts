@@ -1,4 +1,7 @@
-/** The run spec of a data release, and what it says about a service with an `activate` command. */
+/**
+ * The run spec (the stored settings for this machine) of a data release, which has files but no program. With
+ * an `activate` command, it also says how to activate and probe the external service that uses the files.
+ */
 import { orNull } from '../../../../core/base/errors.ts'
 import * as json from '../../../../core/records/json-format.ts'
 import { activateText } from '../../../../core/records/ota-json/activate-section.ts'
