@@ -232,12 +232,13 @@ export function worksAgain({ faults }: WithFaults): boolean {
 /** Whether the node's faults are about the past, or may be. */
 export function mayBeOver(node: WithFaults): boolean {
   const { result } = node.observation ?? {}
-  // Requests show the end of an outage at once, and a comparison of error output up to two minutes later.
+  // Successful requests show at once that an outage is over. The check of the app's error output needs up
+  // to two minutes more to show it.
   const haveRequestsRecovered = node.faults?.errors !== undefined && result === 'works'
   return worksAgain(node) || haveRequestsRecovered || result === 'unconfirmed'
 }
 
-/** Whether a rollback has failed without blame on the release, and the app has worked since. */
+/** Whether the app works again after a failed rollback from a release that the node does not blame. */
 export function hasRecovered(node: WithFaults): boolean {
   // Requests succeed long before the analysis has compared the app again.
   const works = worksAgain(node) || node.observation?.result === 'works'

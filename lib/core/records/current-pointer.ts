@@ -20,7 +20,8 @@ export interface Pair {
 
 /**
  * The source of truth for what runs on a node, replaced atomically. `prev` is null after a first
- * install, and `prev.back` says how to roll back.
+ * install, and `prev.back` says how to roll back: `code` leaves the state as it is, `snapshot` migrates it
+ * down, and `none` allows a rollback only with the loss of newer data.
  */
 export interface Pointer extends Pair {
   readonly v: 1

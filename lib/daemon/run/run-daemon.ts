@@ -3,19 +3,16 @@
  * membership and settings. If they need a restart, it returns, and the launcher starts the daemon again.
  */
 
-import { createSocket } from 'node:dgram'
-import { isIP } from 'node:net'
 import { backUpStatements } from '../../core/authority/statement-backup.ts'
 import { isOtaError, orNull } from '../../core/base/errors.ts'
 import type { Clock, Log } from '../../core/base/ports.ts'
 import { inBackground, type Closable } from '../../core/base/resource.ts'
-import { sleep, waitForAbort } from '../../core/base/sleep.ts'
+import { waitForAbort } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { localApp } from '../../host/config/app-settings.ts'
 import type { LoadedConfig } from '../../host/config/read-config.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
 import type { LocalApp } from '../../host/deploy/spec/runspec.ts'
-import { errnoOf } from '../../host/system/system-errors.ts'
 import type { Own } from '../../net/replica/replication.ts'
 import { openNode } from '../assembly/open-node.ts'
 import { withResources } from '../context/context.ts'
@@ -27,28 +24,7 @@ import { capabilityWarnings, launchedUser } from './launched-user.ts'
 import { detectShutdown } from './shutdown.ts'
 import { openOrWaitForDisk, waitForDisk } from './wait-for-disk.ts'
 import type { WorkingSettings } from './working-settings.ts'
-
-/** Waits until the machine has the address `host`, which a VPN may assign long after the boot. */
-async function waitForAddress(
-  { clock, log }: { readonly clock: Clock; readonly log: Log },
-  host: string | null,
-  signal: AbortSignal
-): Promise<void> {
-  if (host === null || !(await isUnassigned(host))) return
-  log('address-not-found', { text: `waiting for this machine to get the address ${host}` })
-  while (!signal.aborted && (await isUnassigned(host))) await sleep(clock, SECOND, signal)
-}
-
-/** Any other error is left for the swarm to report. */
-async function isUnassigned(host: string): Promise<boolean> {
-  if (isIP(host) === 0) return false
-  const socket = createSocket(isIP(host) === 4 ? 'udp4' : 'udp6')
-  const error = await new Promise<unknown>((resolve) => {
-    socket.once('error', resolve).bind(0, host, () => resolve(null))
-  })
-  socket.close()
-  return errnoOf(error) === 'EADDRNOTAVAIL'
-}
+import { waitForAddress } from './late-address.ts'
 
 const checkIntervalMs = 10 * SECOND
 

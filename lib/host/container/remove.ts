@@ -26,7 +26,8 @@ export async function removeContainer(container: ContainerName): Promise<void> {
   using lock = tryLockFile(lockPath(container))
   if (lock === null) return
   await removeLocked(container)
-  // No other starter can come to wait for this lock.
+  // A container named `exec-PID` is started only by that process. If that is this one, or has exited, nobody
+  // else will take the lock, so its file can be removed.
   const caller = callerOf(container)
   if (caller === process.pid || (caller !== null && runningSince(caller) === null)) {
     await fs.rm(lockPath(container), { force: true })

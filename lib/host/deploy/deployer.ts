@@ -193,7 +193,7 @@ export class Deployer extends Resource {
     return this.#recovered
   }
 
-  /** The app's current responsibility, 0 to 100. */
+  /** How much depends on this node, 0 to 100 (`responsibility` in ota.json). Higher ones upgrade later. */
   get responsibility(): number {
     const { live } = this.#state ?? this.recovered.state
     return this.#processes?.responsibilityOf(live) ?? 0
@@ -221,7 +221,7 @@ export class Deployer extends Resource {
     return this.#requireJournal().notes
   }
 
-  /** The probed ports on which another instance answers, and the limits that the app does not get. */
+  /** Faults of the machine: another instance answers on a probed port, or a resource limit is not applied. */
   get appFaults(): readonly PartFault[] {
     return this.#processes?.faultsOf(this.#state?.live ?? 'a') ?? []
   }
@@ -296,7 +296,7 @@ export class Deployer extends Resource {
   /** Replaces the values of the app's variables in a message that leaves the machine. */
   readonly hideVariables = (text: string): string => this.mask.hide(text)
 
-  /** Hands the app over if its values change. */
+  /** Sets the channel's variables. If the app's values change, a new process replaces the running one. */
   assignVariables(next: AssignedVariables): void {
     const state = this.#state ?? this.recovered.state
     const { variables } = this.#options

@@ -16,8 +16,8 @@ export const openForReading = O_RDONLY | O_NONBLOCK
 const createNew = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW
 
 /**
- * The real file system. New files default to mode 0600; a final symlink is never followed. `links`
- * allows hard links instead of copies.
+ * The real file system. New files default to mode 0600. `stat` and writes of file contents never follow a
+ * final symlink, but reads, `list` and `chmod` do. `links` allows hard links instead of copies.
  */
 export function realDisk({ links = true, platform = process.platform } = {}): Disk {
   return forPlatform(unadaptedDisk({ links }), platform)

@@ -41,7 +41,8 @@ export class BundledVersion {
     isUsable: (release: string) => boolean
   ): UpdaterState {
     const { bundled, running, version } = this.#options
-    // A rollback repeats a label, and must still take its turn.
+    // A rollback release repeats an earlier label. Take the oldest match, or the bundled version would pass
+    // for that rollback, and the downloads in between would be dropped before the rollback gets here.
     const own = releases.findLastIndex(({ id, label }) =>
       running === undefined ? label === version : id === running
     )

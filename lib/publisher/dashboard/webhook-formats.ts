@@ -143,7 +143,7 @@ function describeProblems(
       remedies: [remedy]
     } = problem
     const advice =
-      remedy === undefined || problem.release === advised
+      remedy === undefined || (advised !== undefined && problem.release === advised)
         ? ''
         : `; ${plainText(remedy.purpose)}: ${remedy.command}`
     return (

@@ -155,7 +155,10 @@ export class Webhook {
   }
 }
 
-/** An event outdates the earlier ones on its channel, or else those of its kind, such as `problems-ended`. */
+/**
+ * An event outdates the earlier ones on its topic. That is its channel or, without one, its name up to the
+ * first dash: `problems-ended` has the topic `problems`.
+ */
 function topicOf({ event, channel }: FleetEvent): string {
   return channel === undefined ? event.replace(/-.*/, '') : `channel ${channel}`
 }

@@ -74,8 +74,8 @@ export async function buildPatches(
     const blocks = (): AsyncIterable<Bytes> => cryptBlocks(cipher, stored.blocks())
     await peer.store.buildPatchCore({ core: patch, blocks })
   }
-  // The store has the blocks now. The index stays, as does the plaintext of a private core, which
-  // has another key, for proposing the pack again.
+  // The store has the blocks now, so remove the cached copy. Proposing the pack again needs the index file,
+  // which stays. So do the unencrypted blocks of a private core, which are cached under a different key.
   await publisher.disk.remove(patchFile(publisher, patch.key))
   return true
 }
@@ -123,7 +123,7 @@ export async function buildPublished(
   await buildSourceCore(publisher, peer, release.source)
   const missing: Artifact[] = []
   for (const artifact of release.artifacts) {
-    // A node that finds the tree first may not wait for the patch.
+    // Build the patch first: a node that finds only the tree might download that instead of waiting.
     await buildPatches(publisher, peer, artifact)
     if (!(await tryBuildTree(publisher, peer, artifact))) missing.push(artifact)
   }

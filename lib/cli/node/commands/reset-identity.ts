@@ -1,4 +1,8 @@
-/** `ota-node reset-identity`. */
+/**
+ * `ota-node reset-identity`: gives a copied home, as on a cloned machine, its own key and slot (its numbered
+ * place in an invite). `--keep-key` changes only the invite or slot, and `--image` removes the identity, so
+ * that each copy of a machine image creates its own.
+ */
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { OtaError } from '../../../core/base/errors.ts'

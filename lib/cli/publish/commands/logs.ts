@@ -38,7 +38,7 @@ export async function logs(context: CommandContext): Promise<CommandResult> {
       action: 'logs',
       channel: flags.text('channel'),
       ticket: only === null ? null : processSelector(only),
-      // Older nodes send the lines of all processes.
+      // Older nodes ignore the process selector in `ticket`, so ask for the most lines and filter them here.
       lines: only === null || lines === 0 ? lines : linesMax,
       sinceMs,
       follows

@@ -25,7 +25,10 @@ export function appState(state: CutoverState): AppState {
   return isKnownToFail || pointer === null || slots[live] === null ? 'failing' : 'starting'
 }
 
-/** What a stop would end. A main process that fails its probe may still be of use to its group. */
+/**
+ * The state of the main process, which decides what stopping it would cost. `unready`: the app is failing,
+ * but the process has not exited, and so may still be of use to its group.
+ */
 export function mainProcessState(state: CutoverState): 'serving' | 'unready' | 'exited' {
   if (appState(state) !== 'failing') return 'serving'
   const { status, process } = versionHealth(state)

@@ -26,8 +26,8 @@ export function countAssignedNodes(
 }
 
 /**
- * The share of the channel that does not wait for its operator or for `policy.minAge`, which is all
- * that a signed quota can draw on. It is 1 if every node waits.
+ * The share of the channel that does not wait for its operator or for `policy.minAge`. The number of
+ * baseline reports that a stage requires (`minBaseline`) is scaled by it. It is 1 if every node waits.
  */
 export function promptShare(input: MembersInput, rollout: Rollout): number {
   const members = channelMembers(input, rollout)
@@ -44,7 +44,10 @@ export function isCensusExact(members: number, { stagePlan }: Rollout): boolean 
   return members < censusMax && members * 10 >= stagePlan.nodes * 9
 }
 
-/** The census members in a stage's canary arm. Null for a sampled census or a stage of a fix. */
+/**
+ * The census members in a stage's canary arm. A release that `fixes` another has separate, earlier stages for
+ * the nodes on that broken release (population 1). Null for such a stage, and for a sampled census.
+ */
 export function assignedNodes(
   input: MembersInput,
   rollout: Rollout,
@@ -63,7 +66,7 @@ export function assignedNodes(
   const repaired = fixed === null ? [] : pool.reporters(rollout.hex).filter(isInFixStage)
   return cached(byStage, `${rollout.hex} ${stage} ${repaired.length}`, () =>
     members.filter((member) => {
-      // Broken nodes have had stages of their own.
+      // Nodes that run the broken release, or ran it before this fix, belong to the separate stages.
       if (fixed?.startsWith(member.running) || repaired.some(({ hex }) => hex === member.hex))
         return false
       const membership = pool.memberOf(member.key)

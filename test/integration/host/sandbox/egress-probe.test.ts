@@ -4,7 +4,7 @@ import { copyFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import test from 'brittle'
 import { findJail } from '../../../../lib/host/sandbox/jail/jail.ts'
-import { isIsolated } from '../../../../lib/host/sandbox/egress/probe-main.ts'
+import { isIsolated } from '../../../../lib/host/sandbox/egress/isolation.ts'
 import { canMonitorEgress } from '../../../../lib/host/sandbox/egress/probe.ts'
 import { skipTest } from '../../../support/skip.ts'
 

@@ -11,7 +11,7 @@ import { MIB } from '../../../../lib/core/base/units.ts'
 import { findJail, runJailed, type Jail } from '../../../../lib/host/sandbox/jail/jail.ts'
 import type { JailExit, JailJob } from '../../../../lib/host/sandbox/jail/job.ts'
 import { nodeMounts } from '../../../../lib/host/sandbox/jail/node-mounts.ts'
-import { isIsolated } from '../../../../lib/host/sandbox/egress/probe-main.ts'
+import { isIsolated } from '../../../../lib/host/sandbox/egress/isolation.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
 
 const limits = {

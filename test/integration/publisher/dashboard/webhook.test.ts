@@ -18,6 +18,8 @@ import { waitFor } from '../../../support/wait.ts'
 const halted = makeFleet('halted')
 const event = currentEvents(halted, halted)[0]!
 const second = { ...event, id: 'aborted/two/0', text: 'second' }
+const lead = `${event.text}. 1 of 1 node serving`
+const saying = (text: string): FleetEvent => ({ ...event, headline: { ...event.headline!, text } })
 const startMs = 1_700_000_000_000
 
 const paths = {
@@ -107,7 +109,7 @@ test('each chat service accepts its format at once, a second apart', async (t) =
       chatServices[service]
     )
     await send([event, second], 2)
-    t.is(requests[0]!.reply.shown, `${event.text}. ${event.summary}`, service)
+    t.is(requests[0]!.reply.shown, `${lead}. 2.0.0 was halted`, service)
     t.is(requests[1]!.afterMs, 1_000)
     t.alike(warnings, [])
   }
@@ -120,9 +122,9 @@ test('mentions, links and markup are shown as text', (t) => {
     '# g {{DATE(2020-01-01T00:00:00Z)}}'
   ].join('\n')
   for (const service of services) {
-    const { shown, active } = chatServices[service](webhookBody(service, { ...event, summary }))
+    const { shown, active } = chatServices[service](webhookBody(service, saying(summary)))
     t.alike(active, [], service)
-    t.is(shown?.replaceAll('\u200b', ''), `${event.text}. ${summary.replaceAll('\n', ' ')}`)
+    t.is(shown?.replaceAll('\u200b', ''), `${lead}. ${summary.replaceAll('\n', ' ')}`)
   }
 })
 
@@ -130,8 +132,8 @@ test('a long message is cut between escapes and characters', (t) => {
   for (const service of services) {
     for (const char of ['<', '*', '😀']) {
       const summary = char.repeat(50_000)
-      const { shown = '' } = chatServices[service](webhookBody(service, { ...event, summary }))
-      t.is(shown.replaceAll(char, ''), `${event.text}. …`, `${service} ${char}`)
+      const { shown = '' } = chatServices[service](webhookBody(service, saying(summary)))
+      t.is(shown.replaceAll(char, ''), `${lead}. …`, `${service} ${char}`)
     }
   }
 })

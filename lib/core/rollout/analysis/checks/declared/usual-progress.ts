@@ -30,7 +30,7 @@ export const movementFormat = json.struct({
   value: json.number,
   /** The latest times at which the value fell while one version ran. */
   fallsMs: json.array(json.number),
-  /** The value before the last change of version, if that halved it, as it does a total in memory. */
+  /** The old version's last value, if the new one began below half of it, like a total kept in memory. */
   resetFrom: json.orNull(json.number),
   /** Samples do not say what a reading is. A gauge rises when it grows, a counter when its rate is above zero. */
   asGauge: risesFormat,
@@ -274,7 +274,7 @@ function gaugeKind(
 }
 
 /**
- * Samples cannot show gaps that are shorter than their window, but even amounts do. With `n` random
+ * Estimates gaps that are too short to see in samples from how evenly the reading grows. With `n` random
  * events in a block, the variance of its amount is `1 / n` of the squared mean, or more. The result is
  * three times that estimate, which comes from few blocks.
  */
@@ -291,7 +291,10 @@ function gapFromRegularity(means: readonly number[], isGauge: boolean): number {
 /** A quick reading shows that it keeps rising in this many gaps, but not in less time than this. */
 const briefSpan = { gaps: 6, leastMs: 30 * SECOND }
 
-/** Replaces `spanMs` as the time of catching up, except on the first node of a release that is no hotfix. */
+/**
+ * Shortens `spanMs`, the least time that counts as catching up, for a reading that rises often. It is used
+ * for a hotfix, and once another node has succeeded with the release.
+ */
 export function briefSpanMs(
   spanMs: number,
   { gapMs, gaps }: Pick<UsualProgress, 'gapMs' | 'gaps'>

@@ -200,7 +200,8 @@ function endWarmUp(
       (worse.includes(signal) && isTooFew(signal, observed))
     )
   })
-  // Slowness and failures have different causes, so a lasting one says nothing about the other.
+  // If the last attempt's regression outlasted the warm-up, signals of its kind (slowness, or failures) do
+  // not prolong this warm-up. Those of the other kind have other causes, and may still be a cold start.
   const lasting = signalFor(lastingFinding, signals)
   const mayBeColdStart = ({ duringWarmUp }: Signal): boolean =>
     duringWarmUp !== lasting?.duringWarmUp
@@ -235,7 +236,7 @@ function addWindow(
   maxLogRatio?: number
 ): Analysis['evidence'] {
   let next: Map<string, number> | null = null
-  // A watch cannot see a regression from the start, so its first window has no special weight.
+  // Index 0 has extra weight, for a version that is bad from its start. A watch begins later, and skips it.
   const index = state === 'measuring' ? windows : windows + 1
   const floor = onsetWeight(index)
   for (const signal of signals) {
@@ -426,7 +427,7 @@ function lacksTraffic(
 
 /**
  * Whether a short measurement is enough: another node has passed, and this one has no confirmed regression.
- * If the earlier nodes had no traffic, this one must lack traffic too.
+ * If no node has passed on real traffic (`isFirstStage`), this one must lack traffic too.
  */
 function reliesOnEarlierNodes(analysis: Analysis, settings: AnalysisSettings): boolean {
   const { isFirstNode, isFirstStage, confirmations } = analysis
