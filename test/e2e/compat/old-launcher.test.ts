@@ -19,7 +19,7 @@ test(
     symlinkSync(join(current.root, 'node_modules'), w.path('package/node_modules'))
     await w.init(current)
     const health = { probe: { http: 'http:/healthz' }, interval: 2, badFor: 20 }
-    await w.release(current, 1, { health })
+    await w.release(current, 1, { health, requires: { daemon: '0.10' } })
     await w.node(old, 'join @fleet.invite --slot 0')
     w.setPolicy('node', 'off')
     await w.node(old, 'import @r1.bundle')

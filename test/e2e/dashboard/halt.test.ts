@@ -123,6 +123,11 @@ test('the views follow a fleet through a halt', options, async (t) => {
   await appendFile(join(bad.folder, 'server.js'), 'console.error("db-password"); process.exit(3)')
   const release = await ceremony.release(bad, { plan: failingPlan, seeds: 1, patches: false })
   await verdict('2.0.0 was halted')
+  // The node's status, which names it, can arrive after the report that halts the rollout.
+  await page
+    .getByRole('region', { name: 'Outlook', exact: true })
+    .getByText('it failed on')
+    .waitFor()
   const outlook = await text('Outlook')
   t.ok(/^2\.0\.0 needs a person: it failed on web-\d.*ota-publish /s.test(outlook), outlook)
   await until(fleet, 'the halt', () =>
