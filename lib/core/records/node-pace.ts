@@ -97,7 +97,7 @@ export type NodeFigures = Infer<typeof nodeFigures>
 export const nodeFigures = struct({
   /** The requests of about the last minute, and their latency in microseconds. */
   recent: opt(struct({ requests: uint, errors: uint, p95Us: opt(uint) })),
-  /** The reading that `NodeTiming.rises` names. A status is public, so `value` needs `"progress": true`. */
+  /** The reading that `NodeTiming.rises` names. Only a private network gets `value`, with the node's name. */
   progress: opt(struct({ value: opt(uint), sinceRiseMs: opt(uint) })),
   impact: opt(nodeImpact)
 })

@@ -115,7 +115,7 @@ export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, byt
     case FRAME.statusWant:
       return status.handleWant(peer, statusWantFrame.decode(bytes))
     case FRAME.statusPoll:
-      handlers.names.records.followPoll(peer)
+      handlers.names.followPoll(peer)
       return status.handlePoll(peer, statusPollFrame.decode(bytes))
     case FRAME.failuresWant:
       return handlers.failures.handleRequest(peer, failureRequestFrame.decode(bytes))

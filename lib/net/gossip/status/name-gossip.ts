@@ -32,6 +32,15 @@ const stateless = {
   variables: undefined
 }
 
+/** A metric's value can be confidential, as a count of orders is, so it travels with the name. */
+function withProgressValue(report: StatusReport, value: number | null): StatusReport {
+  const { figures } = report
+  if (!figures?.progress) return report
+  return { ...report, figures: { ...figures, progress: { ...figures.progress, value } } }
+}
+
+const progressValue = ({ figures }: StatusReport): number | null => figures?.progress?.value ?? null
+
 interface NameGossipDeps {
   readonly status: StatusGossip
   readonly options: Credentials & Pick<GossipOptions, 'feedPairs' | 'feedKeyOf'>
@@ -39,8 +48,8 @@ interface NameGossipDeps {
 }
 
 /**
- * Keeps node names, labels and routes among the members and signers of a private network. The status is then
- * anonymous, and they travel in a second table of records, which no other peer is sent.
+ * Keeps node names, labels, routes and metrics among the members and signers of a private network. The status is
+ * then anonymous, and they travel in a second table of records, which no other peer is sent.
  */
 export class NameGossip {
   readonly records: StatusGossip
@@ -50,6 +59,7 @@ export class NameGossip {
   readonly #links = new Map<Peer, Set<Bytes>>()
   #reader: BoxPair | null = null
   #own: StatusReport | null = null
+  #isPolled = false
   #privacy: ReturnType<GossipContext['authority']['privacy']>
 
   constructor(context: GossipContext, deps: NameGossipDeps) {
@@ -72,9 +82,9 @@ export class NameGossip {
   report({ pair, read, systemMs }: StatusSource): void {
     const readPublic = async (): Promise<StatusReport> => {
       const report = await read()
-      if (this.#privacy === 'public') return { ...report, routeNames: undefined }
-      if (this.#privacy === 'private') this.#publishName(pair, report)
-      return { ...report, ...anonymous }
+      if (this.#privacy === 'private') await this.#publishName(pair, report)
+      const hidden = this.#privacy === 'public' ? { routeNames: undefined } : anonymous
+      return { ...withProgressValue(report, null), ...hidden }
     }
     this.#deps.status.report({ pair, read: readPublic, systemMs })
   }
@@ -85,7 +95,10 @@ export class NameGossip {
       const named = this.#privateReport(status.key)
       if (named === null) return status
       const { name, labels, hasInvite, routeNames } = named
-      const report = withRouteNames(status.report, routeNames)
+      const report = withRouteNames(
+        withProgressValue(status.report, progressValue(named)),
+        routeNames
+      )
       return { ...status, report: { ...report, name, labels, hasInvite } }
     })
   }
@@ -115,6 +128,12 @@ export class NameGossip {
   close(): void {
     this.#links.clear()
     this.records.close()
+  }
+
+  /** Call when the peer polls the statuses. */
+  followPoll(peer: Peer): void {
+    this.#isPolled = true
+    this.records.followPoll(peer)
   }
 
   /** Call when the trust may have changed. */
@@ -160,10 +179,14 @@ export class NameGossip {
     return this.#privacy === 'private' ? this.records.table.reportOf(key) : null
   }
 
-  #publishName(pair: KeyPair, report: StatusReport): void {
+  async #publishName(pair: KeyPair, report: StatusReport): Promise<void> {
     const isFirst = this.#own === null
     const first = (this.#own = { ...report, ...stateless })
     if (isFirst) this.records.report({ pair, read: () => this.#own ?? first })
     else this.records.refresh()
+    // A new value alone causes no record, so whoever polls would show an old one.
+    const isDue = this.#isPolled && progressValue(report) !== null
+    this.#isPolled = false
+    if (isDue) await this.records.republish()
   }
 }

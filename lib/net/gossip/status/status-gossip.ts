@@ -122,6 +122,11 @@ export class StatusGossip {
     this.#reporter?.refresh()
   }
 
+  /** Signs a new record now, changed or not. */
+  async republish(): Promise<void> {
+    await this.#reporter?.report(true)
+  }
+
   /** Sends this node's status without delay, for a program that is about to exit. True if it is new. */
   async flush(): Promise<boolean> {
     const isChanged = (await this.#reporter?.report()) ?? false

@@ -133,7 +133,7 @@ export class StatusReporter {
   }
 
   /** Publishes the status now if it has changed or is due. Returns whether it had changed. */
-  async report(): Promise<boolean> {
+  async report(isDue = false): Promise<boolean> {
     const report = await this.#source.read()
     // These differ at every reading, and are no news by themselves.
     const body = encodeStatusReport({
@@ -143,7 +143,7 @@ export class StatusReporter {
       figures: undefined
     })
     const isChanged = this.#body === null || !equal(body, this.#body)
-    if (this.#isClosed || !(isChanged || this.#isDue)) return false
+    if (this.#isClosed || !(isChanged || isDue || this.#isDue)) return false
     this.#isDue = false
     this.#body = body
     this.#last = report

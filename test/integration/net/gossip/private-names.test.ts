@@ -138,6 +138,44 @@ test('a public network gets the figures of a route, and never its name', async (
   t.is(other.gossip.status.table.reportOf(web.key)?.routeNames, undefined)
 })
 
+function reportHeight(node: Node, height: () => number): void {
+  const figures = () => ({
+    recent: null,
+    impact: null,
+    progress: { value: height(), sinceRiseMs: 7 }
+  })
+  node.gossip.names.report({
+    pair: web,
+    read: () => makeReport({ name: 'web', figures: figures() })
+  })
+}
+
+const progressAt = ({ gossip }: Node) => gossip.names.list()[0]?.report.figures?.progress
+
+test("only members and signers learn a metric's value, and each poll renews it", async (t) => {
+  const node = await join(t, null, member(0))
+  let height = 1_000
+  reportHeight(node, () => height)
+  const relay = await join(t, node, member(1))
+  const publisher = await join(t, relay, { feedPairs: [feedPair] })
+  const stranger = await join(t, node)
+  await waitFor('the value', () => progressAt(publisher)?.value === height && hasStatus(stranger))
+  height = 1_001
+  publisher.gossip.status.poll()
+  await waitFor('the next value', () => progressAt(publisher)?.value === height)
+  t.alike(progressAt(stranger), { value: null, sinceRiseMs: 7 })
+  t.is(node.gossip.status.table.reportOf(web.key)?.figures?.progress?.value, null)
+})
+
+test("a public network gets a metric's last rise, and never its value", async (t) => {
+  const open = makeNetwork('any')
+  const node = await join(t, null, member(0, open), open)
+  reportHeight(node, () => 1_000)
+  const other = await join(t, node, member(1, open), open)
+  await waitFor('the status', () => hasStatus(other))
+  t.alike(progressAt(other), { value: null, sinceRiseMs: 7 })
+})
+
 test('a revoked node and a removed feed learn no further names', async (t) => {
   const node = await join(t, null, member(0))
   let name = 'first'
