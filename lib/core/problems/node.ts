@@ -155,7 +155,8 @@ function noRelease(subject: Subject): NodeProblem | null {
   const isInstalling = isUpgrading(node) || isFetching || node.reason?.code === 'release-command'
   const limitMs = isInstalling && node.reason?.code !== 'retry' ? installGraceMs : graceMs
   const isOverdue = app ? app.forMs >= limitMs : isAwaited && !isInstalling
-  const isExcluded = node.kind === 'library' || node.reason?.code === 'selector'
+  // At level `stage` the operator chooses when the app starts, and may still run it by other means.
+  const isExcluded = node.kind === 'library' || ['selector', 'level'].includes(node.reason?.code ?? '')
   if (node.state !== 'failed' && (isExcluded || !isOverdue)) return null
   return {
     kind: 'no-app',

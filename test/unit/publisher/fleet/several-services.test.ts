@@ -78,6 +78,12 @@ test('a server that is installing its first release is no problem, until that ta
   t.alike([kinds('waiting', 2), kinds('downloading', 20)], ['no-app', 'no-app'])
 })
 
+test('a first release that waits at level stage is no problem', (t) => {
+  const faults = { app: { health: 'none', forMs: 60 * MINUTE } }
+  const reason = { code: 'level', text: 'it waits for approval', exitCode: null, signal: null }
+  t.alike(problemsOf({ release: null, state: 'waiting', reason, faults }), [])
+})
+
 test('a status with the most processes and faults fits, and is read back', (t) => {
   const minute = 2 ** 25
   const record = {
