@@ -156,7 +156,8 @@ function noRelease(subject: Subject): NodeProblem | null {
   const limitMs = isInstalling && node.reason?.code !== 'retry' ? installGraceMs : graceMs
   const isOverdue = app ? app.forMs >= limitMs : isAwaited && !isInstalling
   // At level `stage` the operator chooses when the app starts, and may still run it by other means.
-  const isExcluded = node.kind === 'library' || ['selector', 'level'].includes(node.reason?.code ?? '')
+  const isExcluded =
+    node.kind === 'library' || ['selector', 'level'].includes(node.reason?.code ?? '')
   if (node.state !== 'failed' && (isExcluded || !isOverdue)) return null
   return {
     kind: 'no-app',

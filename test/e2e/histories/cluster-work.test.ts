@@ -3,7 +3,7 @@ import test from 'brittle'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { ChainTerms, HardHistory } from '../../support/histories/hardships.ts'
 import { memberApp } from '../../support/histories/member-app.ts'
-import type { NodeHost } from '../../support/histories/server.ts'
+import { Follower, type NodeHost } from '../../support/histories/server.ts'
 import { World } from '../../support/histories/world.ts'
 
 const timeout = 5 * MINUTE
@@ -21,7 +21,7 @@ async function open(chain?: ChainTerms, terms: Partial<HardHistory> = {}) {
   const running = (seq: number) => world.online.filter((server) => seqOf(server) === seq)
   const passUntil = async (isDone: () => boolean, limitMs = 30 * MINUTE): Promise<void> => {
     const endMs = world.network.nowMs + limitMs
-    while (!isDone()) {
+    while (!isDone() || world.checker.violation !== null) {
       if (world.network.nowMs > endMs || world.checker.violation !== null)
         throw new Error([...world.trace, world.checker.violation?.message].join('\n'))
       await world.pass(5 * SECOND)
@@ -128,6 +128,47 @@ test(
     await t.execution(passUntil(() => running(2).includes(world.online[0]!), 4 * MINUTE))
   }
 )
+
+test(
+  'the last sound member does not take the release that has stalled the others as its fix',
+  { timeout },
+  async (t) => {
+    const { world, running, passUntil } = await open(quick)
+    const last = world.online[0]!
+    await last.setHold(true)
+    await world.apply(release)
+    await passUntil(() => running(2).length === 3)
+    await world.pass(5 * MINUTE)
+    for (const pick of [0.3, 0.6]) {
+      await world.apply({ ...stall, pick, isFixedByRelease: true })
+      await world.pass(2 * MINUTE)
+    }
+    await last.setHold(false)
+    await world.pass(5 * MINUTE)
+    memberApp(last).failProbe()
+    await world.pass(15 * MINUTE)
+    t.alike([running(1).includes(last), world.checker.violation], [true, null])
+    t.absent(world.trace.some((line) => line.endsWith(`${last.name} starts 2`)))
+    await world.apply({ tag: 'hotfix' })
+    await t.execution(passUntil(() => running(3).length === 4, 15 * MINUTE))
+  }
+)
+
+test('no follower starts a release whose hotfix is open', { timeout }, async (t) => {
+  const { world, running, passUntil } = await open(undefined, { followers: 1 })
+  const follower = world.network.hosts.find((host) => host instanceof Follower)!
+  const starts = () =>
+    world.trace.flatMap((line) => line.split(`${follower.name} starts `).slice(1))
+  await follower.setHold(true)
+  await world.apply(release)
+  await passUntil(() => running(2).length === 4)
+  await world.pass(20 * MINUTE)
+  await world.apply({ tag: 'hotfix' })
+  await world.pass(40 * SECOND)
+  await follower.setHold(false)
+  await passUntil(() => starts().includes('3'), 120 * MINUTE)
+  t.alike(starts(), ['1', '3'])
+})
 
 test('slow, irregular and keyless members upgrade, and none is listed', { timeout }, async (t) => {
   const chains: readonly ChainTerms[] = [

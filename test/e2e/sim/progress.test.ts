@@ -2,6 +2,7 @@
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
+import { delaysHotfix } from '../../../lib/core/rollout/analysis/checks/declared/checks.ts'
 import { declaredProblem } from '../../../lib/core/rollout/analysis/checks/declared/text.ts'
 import { daemonFormat } from '../../support/core/analysis.ts'
 import {
@@ -457,5 +458,31 @@ test('a release that serves a tenth of a demand that comes in bursts is halted',
     fleet.ms = -HOUR
     await fleet.run(46 * MINUTE)
     t.is(await fleet.rollOut(), 'halted', `seed ${seed}`)
+  }
+})
+
+/** How long the first node keeps a hotfix from the others, up to ten minutes. */
+async function hotfixDelayMs(gapMs: number, changes: Chain = {}): Promise<number> {
+  const world = blocks(gapMs / SECOND, changes)
+  const keys = withProgress(world.keys, true)
+  const fleet = fleetOf({
+    ...world,
+    keys,
+    isHotfix: true,
+    scrapedGapMs: Math.max(gapMs, 5 * SECOND)
+  })
+  await fleet.rollOutInQueue(10 * SECOND)
+  const { canary } = fleet
+  const isDelayed = () => !canary.isNew || delaysHotfix(canary.analysis!)
+  while (isDelayed() && fleet.ms < 10 * MINUTE) await fleet.run(10 * SECOND)
+  return fleet.ms
+}
+
+test("a quick chain's hotfix goes on within about a minute, unless it stalls", async (t) => {
+  for (const gapMs of [SECOND / 2, 2 * SECOND]) {
+    const delayMs = await hotfixDelayMs(gapMs)
+    t.ok(delayMs >= 30 * SECOND && delayMs <= 80 * SECOND, `${gapMs}: ${delayMs}`)
+    const stalledMs = await hotfixDelayMs(gapMs, stalls)
+    t.ok(stalledMs >= 5 * MINUTE, `${gapMs}, stalled: ${stalledMs}`)
   }
 })

@@ -90,6 +90,8 @@ export interface World {
   /** Each node takes the release as a planned switch. */
   readonly isOutageFix?: boolean
   readonly isHotfix?: boolean
+  /** The usual time between the reading's rises, as a cluster's member sees it in single scrapes. */
+  readonly scrapedGapMs?: number
   /** `ms` is the time since the rollout began. Null: the app does not offer the reading. */
   readonly reading?: (node: Member, ms: number) => number | null
   readonly passes?: (tester: Member, canary: Member, ms: number) => boolean
@@ -153,6 +155,7 @@ export class Member {
       options: { network: new Uint8Array(32), pair: this.pair },
       traffic: { read: async () => ({ apps: [app() as AppMeasurement], split: null }) },
       store: this.#claimedStore(),
+      stops: { work: { usualGapOf: () => fleet.world.scrapedGapMs ?? Infinity } },
       settledRelease: () => (this.analysis && isUndecided(this.analysis) ? null : this.#running)
     })
   }

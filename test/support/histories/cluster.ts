@@ -184,7 +184,7 @@ export class Cluster {
       if (this.signers?.isKnownToStall(other, server) === true) return true
       // The stop of a member that does no work takes nothing from a chain that stands still.
       const isFailing = other.process !== null && memberApp(other).downSinceMs !== -Infinity
-      if (isFailing && this.signers?.isStalled(server) === true && this.signers.standsStill)
+      if (isFailing && this.signers?.isIdle(server) === true && this.signers.standsStill)
         return false
       const sinceMs = memberApp(other).downSinceMs ?? Infinity
       if (maxUnavailable !== null) return sinceMs <= network.nowMs - unknowableMs

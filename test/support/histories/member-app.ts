@@ -56,6 +56,14 @@ export class MemberApp extends App {
     }
   }
 
+  /** The running process fails its probe until it is replaced, as without a quorum. */
+  failProbe(): void {
+    const slot = this.routed!
+    this.slots[slot] = { ...this.slots[slot]!, status: 'bad' }
+    this.downSinceMs ??= this.#network.nowMs
+    this.tell({ tag: 'unhealthy', slot })
+  }
+
   hasFailedSince(sinceMs: number): boolean {
     return this.downSinceMs !== null || this.#recoveredMs >= sinceMs
   }

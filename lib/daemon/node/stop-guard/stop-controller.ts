@@ -456,7 +456,7 @@ export class StopController {
       nowMs: this.#deps.ports.clock.steadyMs(),
       app: appState(this.#deps.state()),
       work: this.work.state,
-      isStandstill: this.work.isStandstill,
+      isStandstill: this.work.isStandstill && !this.#isSuspect(this.#want.cause),
       isOutage: this.#monitor.facts.isGroupDown === true,
       maxUnavailable: limit?.maxUnavailable ?? null,
       others: isUnknown ? null : this.#inquirer.others(),
@@ -468,12 +468,16 @@ export class StopController {
     })
   }
 
+  /** Whether another member has stalled on the incoming release, which is then no fix for this one. */
+  #isSuspect(cause: Want['cause']): boolean {
+    const { op, pointer } = this.#deps.state()
+    if (cause !== 'change' || op === null || op.release === pointer?.release) return false
+    return this.#watch.stalled.some((key) => this.canary.runs(key, op.release))
+  }
+
   #ruleFor({ cause, limit }: Pick<Want, 'cause' | 'limit'>): StopRule {
+    if (this.#isSuspect(cause)) return 'limit'
     const state = this.#deps.state()
-    const incoming = state.op?.release === state.pointer?.release ? undefined : state.op?.release
-    // A release on which another member has stalled is no fix for this one.
-    const isSuspect = (key: string): boolean => !!incoming && this.canary.runs(key, incoming)
-    if (cause === 'change' && this.#watch.stalled.some(isSuspect)) return 'limit'
     return stopRule(cause, mainProcessState(state), limit === null ? null : this.#monitor.outage)
   }
 
