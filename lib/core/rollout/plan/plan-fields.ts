@@ -31,6 +31,7 @@ import { metricsMax, stopsMax, type ExtraStop, type MetricSpec } from './gate-ex
 import { isMetricName } from './metric-reading.ts'
 import { presets } from './presets.ts'
 import { parseSelector } from './selector.ts'
+import { gateRanges } from './validate-policy.ts'
 
 /** The manual lists the fields that have no effect by these reasons. */
 const setByApp = { unsupported: 'Set by `ota.json` and the packs.' }
@@ -286,13 +287,13 @@ const history = new PlanField(
 /** `checkPolicy` enforces the ranges, since they also apply to a policy that is already signed. */
 const gate = section('gate', {
   // Error rate for halting. It also bounds the analysis's false alarms.
-  alpha: fraction.with(range(0.001, 0.05)).sets('gate', 'alphaPpm'),
-  beta: fraction.with(range(0.001, 0.2)).sets('gate', 'betaPpm'), // Error rate for widening.
+  alpha: fraction.with(gateRanges.alpha).sets('gate', 'alphaPpm'),
+  beta: fraction.with(gateRanges.beta).sets('gate', 'betaPpm'), // Error rate for widening.
   // The strength of evidence, E, at which the rollout is blocked.
-  holdAt: factor.with(range(2, 100)).sets('gate', 'holdAt'),
-  rho0: factor.with(range(1, 3)).sets('gate', 'rho0'), // Tolerated ratio of failures.
+  holdAt: factor.with(gateRanges.holdAt).sets('gate', 'holdAt'),
+  rho0: factor.with(gateRanges.rho0).sets('gate', 'rho0'), // Tolerated ratio of failures.
   // Tolerated absolute failure rate.
-  epsilon: fraction.with(range(0.0001, 0.05)).sets('gate', 'epsilonPpm'),
+  epsilon: fraction.with(gateRanges.epsilon).sets('gate', 'epsilonPpm'),
   treated: count.with(range(25, 2_400)), // Reporting canaries per stage; by default the preset's.
   // Reporting baseline nodes per stage; by default the preset's.
   controls: count.with(range(25, 2_400)),

@@ -13,6 +13,15 @@ import { rejectField } from './field-readers.ts'
 
 const reportersPerStageMax = 3_200
 
+/** Limits that the schema of plans states too, in the units of a policy file. */
+export const gateRanges = {
+  alpha: { minimum: 0.001, maximum: 0.05 },
+  beta: { minimum: 0.001, maximum: 0.2 },
+  holdAt: { minimum: 2, maximum: 100 },
+  rho0: { minimum: 1, maximum: 3 },
+  epsilon: { minimum: 0.0001, maximum: 0.05 }
+} as const
+
 /**
  * Throws `POLICY_INVALID` with the path of the first invalid or unsupported field. `propose`
  * rejects such a policy, and nodes hold its release. `kind` is the release's kind.
@@ -165,11 +174,11 @@ function checkStageOrder(stage: Stage, previous: Stage | null, i: number): void 
 }
 
 function checkGate(gate: Policy['gate']): void {
-  checkFraction('gate.alpha', gate.alphaPpm, 1_000, 50_000)
-  checkFraction('gate.beta', gate.betaPpm, 1_000, 200_000)
-  checkFactor('gate.holdAt', gate.holdAt, 2_000, 100_000)
-  checkFactor('gate.rho0', gate.rho0, 1_000, 3_000)
-  checkFraction('gate.epsilon', gate.epsilonPpm, 100, 50_000)
+  checkScaled('alpha', gate.alphaPpm, PPM)
+  checkScaled('beta', gate.betaPpm, PPM)
+  checkScaled('holdAt', gate.holdAt, 1_000)
+  checkScaled('rho0', gate.rho0, 1_000)
+  checkScaled('epsilon', gate.epsilonPpm, PPM)
   checkShare('gate.hardCeiling', gate.hardCeilingPpm, 1_000, 500_000)
   checkShare('gate.riskPerStage', gate.riskPerStagePpm, 100, 100_000)
   checkShare('gate.coverage', gate.coveragePpm, 900_000, PPM)
@@ -222,8 +231,14 @@ const exactShare = (ppm: number): string => `${ppm / (PPM / 100)}%`
 const checkRange = rangeCheck(String)
 const checkDuration = rangeCheck(exactDuration)
 const checkShare = rangeCheck(exactShare)
-const checkFraction = rangeCheck((ppm) => String(ppm / PPM))
 const checkFactor = rangeCheck((thousandths) => String(thousandths / 1_000))
+
+/** `stored` is the file's number times `scale`. */
+function checkScaled(name: keyof typeof gateRanges, stored: number, scale: number): void {
+  const { minimum, maximum } = gateRanges[name]
+  const check = rangeCheck((value) => String(value / scale))
+  check(`gate.${name}`, stored, Math.round(minimum * scale), Math.round(maximum * scale))
+}
 
 /** Returns the path and reason of the first invalid term of a vote or an endorsement, or null. */
 function findApprovalError({ approvals, ext }: Policy): readonly [string, string] | null {
