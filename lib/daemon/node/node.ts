@@ -285,7 +285,8 @@ export class Node extends Resource {
         runningMs: this.pace.timing?.runningMs ?? null,
         variablesMs: this.#controller.variables.ageMs
       })),
-      ...(variables && { variables })
+      ...(variables && { variables }),
+      ...(this.#faults.failedWorker && { failedWorker: this.#faults.failedWorker })
     }
   }
 

@@ -295,6 +295,8 @@ function activeState(status: StatusView): ReportedState | null {
     : null
 }
 
+const workerFailures = new Set(['crash-loop', 'health', 'start-timeout'])
+
 function faultState(
   { status, failures, isServiceFailing = false }: FleetReportInput,
   target: string | null
@@ -319,6 +321,9 @@ function faultState(
   const { analysis } = status
   const isRegression = entry.reason === 'regression' && analysis?.release === entry.release
   const finding = isRegression && analysis.finding ? `: ${analysis.finding}` : ''
+  const { release: crashed, process } = status.failedWorker ?? {}
+  const isWorker = crashed === entry.release && workerFailures.has(entry.reason ?? '')
+  const worker = isWorker ? ` in its process "${process}"` : ''
   // A failed test is no measurement, and its finding says how much is known.
   const isTested = analysis?.release === entry.release && analysis.verify === 'failed'
   const text =
@@ -326,7 +331,7 @@ function faultState(
       ? (analysis.finding ?? '')
       : isTested && entry.reason === 'inconclusive'
         ? `both versions keep failing: ${analysis.finding}`
-        : describeFailureReason(entry.reason ?? entry.why) + finding
+        : describeFailureReason(entry.reason ?? entry.why) + finding + worker
   if (entry.reason === 'operator') return { state: 'held', reason: statusReason('operator', text) }
   const isHostFault = entry.why === 'host'
   const cause = isHostFault && entry.reason !== 'cut-off' ? sentences.hostFault + text : text

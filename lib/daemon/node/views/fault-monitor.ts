@@ -22,6 +22,7 @@ import { graceMs } from '../../../core/problems/facts.ts'
 import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import type { Observation } from '../../../core/records/observation.ts'
+import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
 import type { FindingKind } from '../../../core/records/status-reason.ts'
 import { findStoredRelease } from '../../../core/trust/state/derive-state.ts'
 import { compareToInstalled } from '../../../core/trust/state/release-order.ts'
@@ -55,6 +56,7 @@ const sharedAfterMs = MINUTE
 const recomparedMs = 150 * SECOND
 
 export class FaultMonitor {
+  failedWorker: StatusView['failedWorker']
   readonly #deps: FaultMonitorDeps
   readonly #startedMs: number
   #unservedMs: number | null = null
@@ -93,10 +95,19 @@ export class FaultMonitor {
     }
     this.#servedMs = isUnserved ? null : (this.#servedMs ?? clock.steadyMs())
     this.#failures = followFailures(this.#failures, state, clock.steadyMs())
+    this.#followRollback(state)
     this.#sharedRelease =
       releaseFailingLikeOld(state) ??
       this.#newerOf(bothFailing(this.#failures, state)) ??
       this.#sharedRelease
+  }
+
+  #followRollback({ op, slots }: CutoverState): void {
+    const slot = op?.state === 'back' && [slots.a, slots.b].find((one) => one?.release === op.release)
+    if (!slot) return
+    const { release, finding } = slot
+    const isWorker = finding && finding.status !== 'starting' && finding.process !== mainProcess
+    this.failedWorker = isWorker ? { release, process: finding.process } : undefined
   }
 
   onEvent(event: string, { release, state }: Readonly<Record<string, unknown>>): void {

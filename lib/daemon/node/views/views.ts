@@ -102,6 +102,8 @@ export interface StatusView {
   readonly faults?: NodeFaults
   /** Present during a rollout or a fault. Omitted by older daemons. */
   readonly observation?: Observation
+  /** The worker whose failure has caused the last rollback. Omitted after a restart of the daemon. */
+  readonly failedWorker?: { readonly release: string; readonly process: string }
   /** Omitted if the channel has never had variables. */
   readonly variables?: {
     readonly state: string
