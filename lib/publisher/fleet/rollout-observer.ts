@@ -55,6 +55,7 @@ import {
   countedNodes,
   failedNodes,
   countNotServing,
+  reportingNodes,
   rolloutState,
   sampleScale,
   isBlamed,
@@ -323,10 +324,11 @@ export class RolloutObserver {
   }
 
   #channelFacts(
-    { release, outcome, nodes, isFirst, view }: ObservedRollout,
+    observed: ObservedRollout,
     { hex, known, rollout }: ReleaseFacts,
     inService: string | undefined
   ): ChannelFacts {
+    const { release, outcome, nodes, isFirst, view } = observed
     const { channel } = known.body
     const nowMs = this.#publisher.clock.steadyMs()
     const last = this.#inService.get(channel)
@@ -355,9 +357,7 @@ export class RolloutObserver {
       knowsMembers: networkRules(this.#peer.pool).knowsMembers,
       names: new Map(nodes.map(({ key, name }) => [key.slice(0, 8), name])),
       // Until nodes have had the time to answer, a report of any age is shown as their state.
-      nodes: nodes.filter(
-        ({ state, ageMs }) => state !== 'offline' && state !== 'unknown' && ageMs <= connectedForMs
-      )
+      nodes: reportingNodes(observed).filter(({ ageMs }) => ageMs <= connectedForMs)
     }
   }
 

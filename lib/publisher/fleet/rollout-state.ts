@@ -137,6 +137,7 @@ export function lacksApp({ state, faults: { app } = {} }: NodeRow): boolean {
   return state === 'down' || app?.health === 'failing' || (app?.forMs ?? 0) >= graceMs
 }
 
+/** Completes "on". It counts the nodes that serve the release, and names the others apart. */
 export function describeShare(running: number, nodes: number, others: NotServing = {}): string {
   const { offline = 0, down = 0 } = others
   const notes = [
@@ -161,6 +162,19 @@ export function asLastReported(node: NodeRow): NodeRow {
     : node
 }
 
+/**
+ * The nodes that answer. A halt outlasts the node that has caused it, so that node's last report
+ * stands too, as the cause.
+ */
+export function reportingNodes({ nodes, release, outcome }: ObservedRollout): readonly NodeRow[] {
+  return nodes.flatMap((node) => {
+    if (node.state !== 'offline') return node.state === 'unknown' ? [] : node
+    const last = { ...node, state: node.lastState ?? '', ageMs: 0 }
+    const isCause = outcome === 'halted' && node.target === release && blamesTarget(last)
+    return isCause && node.release !== null ? last : []
+  })
+}
+
 /** Members are sampled last, so they are complete in a list that also has other nodes. */
 export function sampleScale({ sample, total, nodes }: NodeList): number {
   const isSampled = sample && nodes.length > 0 && countedNodes(nodes).length === nodes.length
@@ -171,11 +185,13 @@ export function failedNodes({ nodes, release }: ObservedRollout): readonly NodeR
   return nodes.filter(({ state, target }) => state === 'failed' && target === release)
 }
 
+/** The one derivation of the state. The headline words it, and `--wait` only decides when to stop waiting. */
 export function rolloutState(rollout: ObservedRollout): RolloutState {
   const state = reportedState(rollout)
   if (state === 'completed' && hasFailedSince(rollout)) return 'failed'
   if (isBlocked(rollout) && state !== 'completed' && state !== 'unknown') return 'stalled'
   if (state === 'stalled' && awaitsPlannedSwitch(rollout)) return 'hold'
+  if (cannotBeInstalled(rollout, state)) return 'failed'
   if (state !== 'filling' && state !== 'baking') return state
   const { view, release, isSuspended = false } = rollout
   const failed = failedNodes(rollout)
@@ -185,8 +201,24 @@ export function rolloutState(rollout: ObservedRollout): RolloutState {
   return isSuspended || (state === 'filling' && heldNodes(rollout).length > 0) ? 'hold' : state
 }
 
+/** Nodes without an app take no part in a rollout, so it has no other end if they are all there is. */
+function cannotBeInstalled(rollout: ObservedRollout, state: RolloutState): boolean {
+  const isOpen = rollout.outcome === null && !['stalled', 'completed', 'halted', 'ended'].includes(state)
+  const areEmpty = rollout.nodes.every((node) => node.release === null || node.state === 'offline')
+  return (state === 'installing' || (isOpen && areEmpty)) && failedNodes(rollout).length > 0
+}
+
+/** The members that have crashed with the release at once, if that has cost their cluster its quorum. */
+export function crashedMembers(nodes: readonly NodeRow[], release: string): number | undefined {
+  return nodes.find(({ member, faults }) => member && faults?.lostQuorum?.release === release)
+    ?.faults?.lostQuorum?.members
+}
+
 /** Not every plan halts after its completion, and a first release is complete before it is tested. */
-function hasFailedSince({ nodes, release, isFirst }: ObservedRollout): boolean {
+function hasFailedSince({ nodes, release, isFirst, isRollback }: ObservedRollout): boolean {
+  // The members keep such a release, because each of them has crashed too seldom to roll back.
+  if (crashedMembers(nodes, release) !== undefined)
+    return undecidedMembers(nodes, release, isRollback).length === 0
   if (isFirst)
     return nodes.some(
       ({ state, reason }) => state !== 'offline' && isFailedTest(reason?.findingKind)

@@ -7,7 +7,7 @@ import { planRules } from '../../core/evidence/modes.ts'
 import { unresolvedMs } from '../../core/problems/outlook-waits.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { isFailedTest } from '../../core/records/status-reason.ts'
-import { countedNodes, undecidedMembers, type ObservedRollout } from '../fleet/rollout-state.ts'
+import { countedNodes, crashedMembers, undecidedMembers, type ObservedRollout } from '../fleet/rollout-state.ts'
 import type { ChannelStatus } from '../fleet/rollout-observer.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
@@ -86,8 +86,6 @@ export function rolloutVerdict(
   if (broken !== null) return broken
   if (result === null || (result === 'completed' && isUndecided(release, status)))
     return unresolvedVerdict(release, status, 'whileWaiting')
-  const crashes = result === 'completed' ? lostQuorum(release, status) : null
-  if (crashes !== null) return crashes
   const brief = `release ${releaseName(release)} ${result === 'failed' ? describeFailure(status, outcome) : `was ${result}`}`
   const isShown = equal(status.release.id, release.id)
   const summary = isShown && result !== 'announced' ? status.summary : brief
@@ -99,22 +97,14 @@ export function rolloutVerdict(
 }
 
 function describeFailure(status: Status, outcome: ObservedRollout['outcome']): string {
+  const crashed = crashedMembers(status.nodeRows, toZ32(status.release.id))
+  if (crashed !== undefined) return `is installed, but has crashed on ${crashed} members at once`
   if (!isFirstInstall(status) && outcome === 'completed')
     return 'failed after its rollout had completed, and no node runs it now'
   const failsTest = status.nodeRows.some(({ reason }) => isFailedTest(reason?.findingKind))
   return failsTest && isFirstInstall(status)
     ? 'is installed, but fails verify.run'
     : 'failed to install'
-}
-
-/** The nodes keep such a release, because each of them has crashed too seldom to roll back. */
-function lostQuorum(release: KnownRelease, { nodeRows }: Status): RolloutVerdict | null {
-  const crashes = countedNodes(nodeRows)
-    .map(({ member, faults }) => (member ? faults?.lostQuorum : undefined))
-    .find((one) => one?.release === toZ32(release.id))
-  if (crashes === undefined) return null
-  const summary = `release ${releaseName(release)} is installed, but has crashed on ${crashes.members} members at once`
-  return { result: 'failed', code: 'HEALTH_FAILED', message: summary, summary, lacking: [] }
 }
 
 /** A rollback that a node's finding blocks goes no further by itself. */
@@ -239,12 +229,7 @@ function rolloutResult(
   const target = toZ32(release.id)
   const nodes = countedNodes(status.nodeRows).filter((node) => node.target === target)
   if (release.body.policy.mode.level === 'notify') return nodes.length > 0 ? 'announced' : null
-  if (state === 'stalled') return status.stateAgeMs >= stallConfirmMs ? state : null
-  // Nodes without an app take no part in a rollout, so it has no other end if they are all there is.
-  const hasOnlyEmptyNodes =
-    state === 'installing' ||
-    countedNodes(status.nodeRows).every((node) => node.release === null || node.state === 'offline')
-  return hasOnlyEmptyNodes && nodes.some((node) => node.state === 'failed') ? 'failed' : null
+  return state === 'stalled' && status.stateAgeMs >= stallConfirmMs ? state : null
 }
 
 /** A first release has no rollout, so it succeeds once it has worked on a node for a while. */

@@ -41,13 +41,11 @@ const verdict = (fields: Partial<Status>) =>
   rolloutVerdict(release, { ...stalled, ...fields }, null)
 
 test('a completed release whose crashes have cost the quorum is no success', (t) => {
-  const resultAfter = ({ id }: typeof release, member: boolean) => {
-    const faults = { lostQuorum: { release: toZ32(id), members: 3 } }
-    const nodeRows = [makeRow('a', { release: toZ32(release.id), member, faults })]
-    return verdict({ state: 'completed', nodeRows })?.result
-  }
-  t.is(resultAfter(release, true), 'failed')
-  t.alike([resultAfter(older, true), resultAfter(release, false)], ['completed', 'completed'])
+  const faults = { lostQuorum: { release: toZ32(release.id), members: 3 } }
+  const nodeRows = [makeRow('a', { release: toZ32(release.id), faults })]
+  const { code, message = '' } = verdict({ state: 'failed', nodeRows }) ?? {}
+  t.is(code, 'HEALTH_FAILED')
+  t.ok(message.endsWith('is installed, but has crashed on 3 members at once'), message)
 })
 
 test('a stall is returned with its reason once it has lasted', (t) => {
