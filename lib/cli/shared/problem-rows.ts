@@ -45,10 +45,14 @@ export function leadingRows(
   )
 }
 
-/** An outlook that needs a person has the one command for all problems of its release. */
+/** An outlook that needs a person has the one command for the problems of its release, and for those that block it. */
 export function isAdvisedBy(rollouts: readonly ChannelOutlook[], problem: Problem): boolean {
+  const blocks = ({ cause }: Outlook): boolean =>
+    ['lost', 'members'].includes(cause) && ['lost', 'waiting'].includes(problem.kind)
   return rollouts.some(
-    ({ release, outlook }) => outlook?.needsPerson && release === problem.release
+    ({ channel, release, outlook }) =>
+      outlook?.needsPerson &&
+      (release === problem.release || (channel === problem.channel && blocks(outlook)))
   )
 }
 

@@ -232,7 +232,8 @@ function describeSymptom(
   const isSlow = routes.length > 0 && routes.every(isSlowRoute)
   const printed = node.faults?.outage?.line ?? error
   const nodes = affected.map((one) => one.node)
-  const where = isLocal ? '' : ` on ${listNames(nodes, channel.nodes)}`
+  const names = isLocal ? '' : listNames(nodes, channel.nodes)
+  const where = names && ` on ${names}`
   const cause = printed === '' ? '' : `, with "${printed}"`
   if (release === null)
     return isPresent
@@ -242,7 +243,10 @@ function describeSymptom(
   const { rollsBack } = factsOf(channel, release)
   const other = rollsBack === undefined ? 'the previous version' : labelOf(channel, rollsBack)
   const symptom = !isPresent ? 'were affected' : isSlow ? 'are slow' : 'fail'
-  return `both ${labelOf(channel, release)} and ${other} ${symptom}${where}${cause}, as in an outage${figures}`
+  const haveRunBoth = affected.every((one) => sharedBy(one) ?? ownComparison(one.node))
+  const both = `both ${labelOf(channel, release)} and ${other} ${symptom}${haveRunBoth ? where : ''}`
+  const others = haveRunBoth ? '' : names && `affected: ${names}`
+  return withDetails(`${both}${cause}, as in an outage${figures}`, others)
 }
 
 /**
@@ -308,7 +312,8 @@ function withIncidents(all: readonly Problem[], facts: ReadonlyMap<string, NodeF
         const share = shareOf(one) > 0 ? ` (${formatShare(shareOf(one) * PPM)})` : ''
         return index < namedMax && one.node ? shownName(one.node, nodes) + share : ''
       })
-    const text = first.text + (names.length > 0 ? `; also on ${listFirst(names, namedMax)}` : '')
+    const text =
+      first.text + (names.length > 0 ? `; also affected: ${listFirst(names, namedMax)}` : '')
     return [{ ...first, text }, ...others.map((one) => ({ ...one, explainedBy: one.kind }))]
   })
 }

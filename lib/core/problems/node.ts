@@ -15,6 +15,7 @@ import {
 import { processNamePattern, releaseCommandName } from '../records/ota-json/process-names.ts'
 import { clusterProblems, mayBeElecting } from './cluster.ts'
 import {
+  factsOf,
   graceMs,
   isUpgrading,
   mayBeOver,
@@ -46,7 +47,7 @@ import {
   type NodeProblem,
   type Subject
 } from './remedies.ts'
-import { describeSuspects, suspectedVariables } from './variables.ts'
+import { describeSuspects, suspectedVariables, troubleAgeMs } from './variables.ts'
 import {
   describeActivity,
   describeDisk,
@@ -73,7 +74,8 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
   const isRunningListed = upgrade?.release === subject.node.release
   // A first install that fails is one problem, unless the disk is the reason.
   const isSame = subject.node.release === null && rest?.kind !== 'disk'
-  const suspects = describeSuspects(suspectedVariables(subject.channel, subject.node))
+  const cause =
+    describeSuspects(suspectedVariables(subject.channel, subject.node)) || describeOnset(subject)
   return [
     service,
     isSame && service !== null ? null : rest,
@@ -91,7 +93,7 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
       release: null,
       figure: null,
       ...problem,
-      ...(appKinds.has(problem.kind) && { text: withDetails(problem.text, suspects) }),
+      ...(appKinds.has(problem.kind) && { text: withDetails(problem.text, cause) }),
       ...(mayBeOver(subject.node) && aftermathKinds.has(problem.kind) && { severity: 'warning' }),
       remedies: [
         ...stopCopyFirst(subject, problem),
@@ -100,6 +102,16 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
       channel: subject.channel.channel,
       node: { key, name }
     }))
+}
+
+/** If only the old version fails, the release is either its fix or its cause. The order of events tells which. */
+function describeOnset({ node, channel, isOldVersionBroken }: Subject): string {
+  const { release, label, issuedMs } = factsOf(channel, channel.rollout?.release)
+  const isDated = node.observation?.result === 'fails' && channel.nowMs && issuedMs
+  if (!isOldVersionBroken || !isDated || node.release === release) return ''
+  return troubleAgeMs(node) > (channel.nowMs ?? 0) - issuedMs
+    ? `this began before ${label} was published`
+    : `this began during the rollout of ${label}, which may have migrated shared data; if so, upgrading helps and an abort does not`
 }
 
 /** These kinds are about the running app, so a change of its variables can be their cause. */

@@ -12,7 +12,7 @@ import type { RolloutView } from '../rollout/state/decision.ts'
 import { listNodes, type NamedNodes } from '../rollout/state/members.ts'
 import { describeWait, waitOfKind, type Wait } from '../rollout/state/wait.ts'
 import { awaitsAttempt, type NodeFacts } from './facts.ts'
-import { remedy, type Problem, type WaitCause } from './problem.ts'
+import { remedy, shortId, type Problem, type WaitCause } from './problem.ts'
 import { troubleAgeMs } from './variables.ts'
 import { listNames, namedMax, shownName } from './wording.ts'
 
@@ -41,6 +41,8 @@ export interface OutlookFacts {
   readonly ageMs?: number | undefined
   /** The channel's nodes whose reports are current. */
   readonly nodes: readonly OutlookNode[]
+  /** By short key, also of nodes that are offline. */
+  readonly names?: ReadonlyMap<string, string> | undefined
   readonly problems: readonly Problem[]
   /** The nodes' hooks delay it until a planned moment, such as a block height. */
   readonly isPlanned: boolean
@@ -57,10 +59,10 @@ export interface OutlookFacts {
 }
 
 /** By the names in their reports, as the problems call them. */
-export function nameListed({ nodes }: OutlookFacts, listed: NamedNodes): string {
-  const names = listed.names.map((name, index) => {
-    const node = nodes.find(({ key }) => key === listed.keys[index])
-    return node === undefined ? name : shownName(node, nodes)
+export function nameListed({ nodes, names: known }: OutlookFacts, listed: NamedNodes): string {
+  const names = listed.keys.map((key, index) => {
+    const name = nodes.find((node) => node.key === key)?.name ?? known?.get(shortId(key))
+    return name === undefined ? (listed.names[index] ?? '') : shownName({ key, name }, nodes)
   })
   return listNodes({ ...listed, names }, namedMax)
 }

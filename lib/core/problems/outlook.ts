@@ -101,14 +101,20 @@ function endedBadly(facts: OutlookFacts): Need {
   }
   if (state === 'failed') {
     const broken = nodes.filter((node) => node.state === 'failed' || node.state === 'unhealthy')
-    const text = `it does not work on ${listNames(broken, nodes) || 'any node'}`
+    const where = listNames(broken, nodes)
+    const hasCrashed = where === '' && problemsWith(facts, 'quorum').length > 0
+    const text = hasCrashed
+      ? 'too many members have crashed with it at once'
+      : `it does not work on ${where || 'any node'}`
     return need('failed', text, inspect(facts), fix)
   }
   if (state !== 'halted') return null
   const lost = waitOfKind(view.waits, 'lost')
   if (lost !== undefined && view.failures === 0) {
-    const text = `its canaries ${nameListed(facts, lost.nodes)} stopped answering after they installed it`
-    return need('lost', text, showNodes, resume(facts, 'if the release is not the cause'), stop)
+    const again = resume(facts, 'if the release is not the cause')
+    const text = `its canaries ${nameListed(facts, lost.nodes)} stopped answering after they installed it, and Upswell cannot tell whether the release or their machines are at fault; to go on if it is the machines, run: ${again.command}`
+    const check = remedy('to find out, on each of those servers', { kind: 'node-doctor' })
+    return need('lost', text, check, again, stop)
   }
   const offered = problemsWith(facts, 'failed').flatMap(({ remedies }) => remedies)
   const accept = offered.filter(({ kind }) => kind === 'widen')
@@ -361,10 +367,10 @@ function withoutPerson(facts: OutlookFacts): Outlook {
 
 /** What the outlook needs to know of the release itself. */
 export function planFacts(facts: ChannelFacts, release: string) {
-  const { channel, nowMs } = facts
+  const { channel, nowMs, names } = facts
   const { stages = 0, approvedStage = 0, isConversion = false, issuedMs } = factsOf(facts, release)
   const ageMs = nowMs && issuedMs && nowMs - issuedMs
-  return { channel, release, stages, approvedStage, isConversion, ageMs }
+  return { channel, release, stages, approvedStage, isConversion, ageMs, names }
 }
 
 /** Whether any evidence points at the release, even if it proves nothing yet. */

@@ -12,7 +12,9 @@ import { absenceOf } from './node-rows.ts'
 import { isAppDown, type ObservedRollout } from './rollout-state.ts'
 import type { Impact, NodeRow, Rates, RolloutRow, RowState, Tone } from './types.ts'
 
-type Rollout = Pick<ObservedRollout, 'release' | 'nodes' | 'pending' | 'problems' | 'outcome'>
+type Rollout = Pick<ObservedRollout, 'release' | 'nodes' | 'pending' | 'problems' | 'outcome'> & {
+  readonly label?: string
+}
 
 /** The worst first, which is also the order of the rows. */
 const tones: Readonly<Record<RowState, Tone>> = {
@@ -52,7 +54,7 @@ export function rolloutRows(rollout: Rollout): readonly RolloutRow[] {
       tone: tones[state],
       isNotable: tones[state] !== 'good' || own.length > 0 || isLeftOnIt,
       figures: figuresOf(node, release, state),
-      note: noteOf(node, state)
+      note: noteOf(rollout, node, state)
     }
   })
   return rows.toSorted((a, b) => rank(a) - rank(b))
@@ -96,12 +98,15 @@ function hasRun(node: NodeRow, release: string): boolean {
 }
 
 /** The reason of a failure is in the list of problems. */
-function noteOf(node: NodeRow, state: RowState): string {
+function noteOf({ release, label }: Rollout, node: NodeRow, state: RowState): string {
   if (node.state === 'offline') return `last seen ${formatAge(node.ageMs)}`
   if (state === 'measuring') return describeAwaited(node)
   const { reason } = node
   const isWaiting = node.state === 'held' || node.state === 'waiting'
-  return isWaiting && reason?.audience === 'operator' ? reason.text : ''
+  if (isWaiting && reason?.audience === 'operator') return reason.text
+  // The row has the version that runs now, and the figures of the one that the node has left.
+  const hasLeft = node.release !== release && node.rates?.release === release
+  return hasLeft && label && tones[state] === 'warn' ? `measured with ${label}` : ''
 }
 
 /** A node that has gone back shows what it has measured with the release, unless it fails now too. */

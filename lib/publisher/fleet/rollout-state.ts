@@ -203,7 +203,8 @@ export function rolloutState(rollout: ObservedRollout): RolloutState {
 
 /** Nodes without an app take no part in a rollout, so it has no other end if they are all there is. */
 function cannotBeInstalled(rollout: ObservedRollout, state: RolloutState): boolean {
-  const isOpen = rollout.outcome === null && !['stalled', 'completed', 'halted', 'ended'].includes(state)
+  const isOpen =
+    rollout.outcome === null && !['stalled', 'completed', 'halted', 'ended'].includes(state)
   const areEmpty = rollout.nodes.every((node) => node.release === null || node.state === 'offline')
   return (state === 'installing' || (isOpen && areEmpty)) && failedNodes(rollout).length > 0
 }

@@ -2,13 +2,15 @@
  * Puts a rollout into words: a headline with its state and worst symptom, notes on what was not checked, and
  * its outlook, which says whether it goes on by itself or needs a person.
  */
-import { listFirst, pluralize } from '../../core/base/format-text.ts'
+import { pluralize } from '../../core/base/format-text.ts'
 import { blamesTarget, type ChannelFacts } from '../../core/problems/facts.ts'
 import { isTestedByPeers } from '../../core/problems/node.ts'
 import { outlookOf, planFacts } from '../../core/problems/outlook.ts'
 import type { Outlook, Problem } from '../../core/problems/problem.ts'
+import { listNames } from '../../core/problems/wording.ts'
 import { isFailedTest } from '../../core/records/status-reason.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
+import { waitOfKind } from '../../core/rollout/state/wait.ts'
 import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
 import { headlineOf } from './headline.ts'
 import { isServing } from './node-rows.ts'
@@ -22,6 +24,7 @@ import {
   isAdvancing,
   isPlanned,
   lacksMembers,
+  reportingNodes,
   troubleWith,
   undecidedMembers,
   type ObservedRollout,
@@ -82,10 +85,15 @@ function describeState(rollout: ObservedRollout, state: string): Headline {
   const { running, nodes: total } = adoption(rollout)
   const reason = reasonOf(rollout, plain)
   const cause = reason === null ? '' : `: ${reason}`
-  const share = `${scale > 1 ? 'about ' : ''}${describeShare(running, total, countNotServing(rollout))}`
+  const { offline = 0, down = 0 } = countNotServing(rollout)
+  const share = `${scale > 1 ? 'about ' : ''}${describeShare(running, total, { offline, down })}`
+  const isUnserved = running > 0 && running === offline + down
+  const absent = [offline > 0 && `${offline} offline`, down > 0 && `${down} without a working app`]
+  const unserved = `no node serves it now (installed on ${absent.filter(Boolean).join(' and ')})`
   // A fleet that does not serve must not look healthy, however its last rollout ended.
   const tone = plain.tone === 'good' && !nodes.some(isServing) ? 'muted' : plain.tone
   const saying = (text: string): Headline => ({ ...plain, tone, reason, text })
+  if (isUnserved) return saying(`${plain.text}${cause}; ${unserved}`)
   if (endings.has(state))
     return saying(`${plain.text}${cause}${running === 0 ? '' : `; it still runs on ${share}`}`)
   if (state === 'completed' && running === 0 && total > 0)
@@ -103,16 +111,18 @@ function reasonOf(rollout: ObservedRollout, { state, tone }: Headline): string |
   const found = (rollout.problems ?? []).flatMap((problem) => {
     const node = problem.release === rollout.release && nodes.get(problem.node?.key ?? '')
     const symptom = node && problem.explainedBy !== 'outage' && symptomOf(problem, node)
-    return symptom ? { symptom, name: node.name } : []
+    return symptom ? { symptom, node } : []
   })
   const [first] = found
-  if (first === undefined) return null
-  const names = found.filter(({ symptom }) => symptom === first.symptom).map(({ name }) => name)
-  return `${first.symptom} on ${listFirst([...new Set(names)], 3)}`
+  const isLost = state === 'halted' && waitOfKind(rollout.view.waits, 'lost') !== undefined
+  if (first === undefined) return isLost ? 'no answer from its canaries' : null
+  const alike = found.filter(({ symptom }) => symptom === first.symptom).map(({ node }) => node)
+  return `${first.symptom} on ${listNames([...new Set(alike)], rollout.nodes)}`
 }
 
 function symptomOf({ kind, figure }: Problem, { reason, faults }: NodeRow): string | null {
   if (kind === 'no-app') return 'no working app'
+  if (kind === 'quorum') return 'crashes'
   if (kind === 'process') return 'a fault of a worker or job'
   if (!['errors', 'regression', 'failed', 'reading', 'resources'].includes(kind)) return null
   if (figure?.unit === 'ratio') return 'errors'
@@ -143,15 +153,23 @@ function describeCaveats(rollout: ObservedRollout, state: RolloutState): readonl
     analysisCodes.unmeasured,
     analysisCodes.gaps
   ]
-  const undecided =
-    isOver && !isFirst ? undecidedMembers(nodes, release, isRollback).map(({ name }) => name) : []
+  const undecided = isOver && !isFirst ? undecidedMembers(nodes, release, isRollback) : []
   return [
     ...(isUntested ? ['no peer has tested it'] : []),
     ...codes.flatMap(describe),
-    ...(undecided.length > 0
-      ? [`whether it has failed on ${listFirst(undecided, 3)} is not decided yet`]
-      : [])
+    ...(undecided.length > 0 ? [describeUndecided(rollout, undecided)] : [])
   ]
+}
+
+/** An outage that is listed already says that the release is not blamed, so this says what follows. */
+function describeUndecided(rollout: ObservedRollout, undecided: readonly NodeRow[]): string {
+  const { release, nodes, problems = [], isSuspended } = rollout
+  const names = listNames(undecided, nodes)
+  const outage = problems.find((one) => one.kind === 'outage' && one.release === release)
+  if (outage === undefined) return `whether it has failed on ${names} is not decided yet`
+  const verb = undecided.some((node) => node.release === release) ? 'check' : 'try'
+  const when = outage.severity === 'critical' ? ' once the app works' : ''
+  return `${names} will ${verb} it again${isSuspended ? ' once its rollout goes on' : when}`
 }
 
 export function observedOutlook(
@@ -159,7 +177,7 @@ export function observedOutlook(
   state: RolloutState,
   channel: ChannelFacts
 ): Outlook | null {
-  const { release, label, view, nodes, problems = [], rivals = [], outcome, peers } = rollout
+  const { release, label, view, problems = [], rivals = [], outcome, peers } = rollout
   // The observer itself may be cut off, so it cannot tell.
   if (peers === 0) return null
   return outlookOf({
@@ -167,7 +185,7 @@ export function observedOutlook(
     label,
     state,
     view,
-    nodes: nodes.filter((node) => node.state !== 'offline' && node.state !== 'unknown'),
+    nodes: reportingNodes(rollout),
     problems,
     isPlanned: isPlanned(rollout, state),
     lacksMembers: lacksMembers(rollout),

@@ -7,7 +7,12 @@ import { planRules } from '../../core/evidence/modes.ts'
 import { unresolvedMs } from '../../core/problems/outlook-waits.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { isFailedTest } from '../../core/records/status-reason.ts'
-import { countedNodes, crashedMembers, undecidedMembers, type ObservedRollout } from '../fleet/rollout-state.ts'
+import {
+  countedNodes,
+  crashedMembers,
+  undecidedMembers,
+  type ObservedRollout
+} from '../fleet/rollout-state.ts'
 import type { ChannelStatus } from '../fleet/rollout-observer.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'

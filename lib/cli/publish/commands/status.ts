@@ -63,11 +63,11 @@ export function statusLines(
 }
 
 function channelRows({ releases }: FleetSnapshot, rollout: RolloutSummary): Row[] {
-  const { channel, inService, state, running, nodes } = rollout
+  const { channel, inService, state, running, nodes, offline = 0 } = rollout
   const share = `on ${describeShare(inService?.running ?? 0, nodes, inService ?? {})}`
   const none = running > 0 ? `no completed release; nodes run ${nameOf(rollout)}` : 'nothing'
   const queued = releases.filter((one) => one.channel === channel && one.state === 'queued')
-  const isLeft = state === 'halted' && running > 0
+  const isLeft = state === 'halted' && running > offline
   return [
     ...labelled(
       '',

@@ -103,7 +103,8 @@ export class FaultMonitor {
   }
 
   #followRollback({ op, slots }: CutoverState): void {
-    const slot = op?.state === 'back' && [slots.a, slots.b].find((one) => one?.release === op.release)
+    const slot =
+      op?.state === 'back' && [slots.a, slots.b].find((one) => one?.release === op.release)
     if (!slot) return
     const { release, finding } = slot
     const isWorker = finding && finding.status !== 'starting' && finding.process !== mainProcess

@@ -49,6 +49,11 @@ export class WordsApp extends IncidentApp {
     return this.variables?.perform(command, () => super.perform(command)) ?? super.perform(command)
   }
 
+  override tell(event: Parameters<IncidentApp['tell']>[0]): void {
+    if (event.tag === 'exited') this.#world.count('the app exits')
+    super.tell(event)
+  }
+
   override count(): void {
     super.count()
     const { network, traffic } = this.#world

@@ -63,6 +63,21 @@ test('a release works only if its canary has succeeded while the old version fai
   )
 })
 
+test('errors of the old version alone say whether they began before the release', (t) => {
+  const published = {
+    nowMs: HOUR,
+    releases: releases.map((one) => ({ ...one, issuedMs: HOUR - 5 * MINUTE }))
+  }
+  const textOf = (old: NodeFacts, canary = seen('works', HOUR)) =>
+    problemOf([old, nodeOn('two', canary)], published).text
+  for (const fields of [{}, { state: 'down', faults: {} }]) {
+    const since = (forMs: number) => failing('one', { ...fields, ...seen('fails', forMs) })
+    t.ok(textOf(since(4 * MINUTE)).includes('during the rollout of 2.0.0, which may have migrated'))
+    t.ok(textOf(since(6 * MINUTE)).endsWith('this began before 2.0.0 was published'))
+    t.absent(textOf(since(MINUTE), seen('unknown', 0)).includes('began'), 'it may be an outage')
+  }
+})
+
 const spreads = (...nodes: NodeFacts[]): boolean =>
   listProblems({
     channels: [{ channel: 'stable', releases, rollout: open, inService: null, nodes }]

@@ -203,7 +203,7 @@ test('one incident is one entry, which names the other nodes with their figures'
     makeRow(`n${index}`, { ...upgraded, faults: errors(count) })
   )
   t.alike(shown(...nodes), [
-    'n0: 10.0 % of requests fail on 2.0.0 (20 of 200 in 1 min; usually 0.1 %); also on n2 (50.0 %), n1 (30.0 %), n3 (20.0 %) and 1 more'
+    'n0: 10.0 % of requests fail on 2.0.0 (20 of 200 in 1 min; usually 0.1 %); also affected: n2 (50.0 %), n1 (30.0 %), n3 (20.0 %) and 1 more'
   ])
   t.is(
     listProblems({ channels: [channelOf('completed', nodes)] }).length,
@@ -221,7 +221,7 @@ test('one incident is one entry, which names the other nodes with their figures'
     ['c', 'HEALTH_FAILED']
   ].map(([name, code]) => failedWith(name!, code!))
   t.alike(shown(crash!, other!, probe!), [
-    'a: 2.0.0 failed: a (CRASH_LOOP); also on b',
+    'a: 2.0.0 failed: a (CRASH_LOOP); also affected: b',
     'c: 2.0.0 failed: c (HEALTH_FAILED)'
   ])
   const unanswered = { errors: { ...errors(60).errors, outcome: 'unanswered' } }

@@ -41,7 +41,7 @@ test('an outage during a rollout is one problem, with the error', (t) => {
   for (const canary of [stuck, failing('a', 'two')]) {
     const nodes = [canary, failing('b'), failing('c')]
     t.alike(shown(null, ...nodes), [
-      `PROBLEM  both 2.0.0 and the previous version fail on a, b, c, with "ECONNREFUSED, port 5432", as in an outage; 2.0.0 is not blamed`
+      `PROBLEM  both 2.0.0 and the previous version fail, with "ECONNREFUSED, port 5432", as in an outage; affected: a, b, c; 2.0.0 is not blamed`
     ])
     const rest = problemsOf(null, ...nodes).slice(1)
     t.alike(new Set(rest.map(({ node }) => node?.name)), new Set(['a', 'b', 'c']), 'for programs')

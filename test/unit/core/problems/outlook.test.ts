@@ -268,8 +268,8 @@ test('after a halt, abort comes first only while it moves a node', (t) => {
   t.is(say(running)[1], 'ota-publish abort two')
   t.is(say({ ...running, isConversion: true })[1], 'ota-publish release DIR')
   t.alike(say({ state: 'halted', waits: [{ kind: 'lost', nodes: named('b', 'c') }] }).slice(0, 2), [
-    'v2 needs a person: its canaries b, c stopped answering after they installed it',
-    'ota-publish nodes'
+    'v2 needs a person: its canaries b, c stopped answering after they installed it, and Upswell cannot tell whether the release or their machines are at fault; to go on if it is the machines, run: ota-publish resume two',
+    'ota-node doctor'
   ])
 })
 

@@ -100,6 +100,39 @@ test('a completed rollout names the members that have yet to decide', (t) => {
   )
 })
 
+test('in an outage after a completion, the nodes are said to try the release again', (t) => {
+  const outage = { kind: 'outage', severity: 'critical', release: 'two', node: null, remedies: [] }
+  const left = makeRow('b', { faults: { unexplained: { release: 'two' } } })
+  const fields = { outcome: 'completed', nodes: [left], problems: [outage as never] } as const
+  t.ok(describe(fields).endsWith('; b will try it again once the app works.'))
+  t.ok(describe({ ...fields, isSuspended: true }).endsWith('again once its rollout goes on.'))
+})
+
+test('a release that no node serves is not said to run on any', (t) => {
+  const offline = makeRow('a', { release: 'two', state: 'offline' })
+  const nodes = [offline, makeRow('b', { release: 'two', state: 'down' }), makeRow('c')]
+  for (const outcome of ['halted', 'aborted', 'completed', null] as const) {
+    const text = describe({ outcome, nodes })
+    t.ok(text.includes('no node serves it now (installed on 1 offline and 1 without a'), text)
+  }
+})
+
+test('the state is failed whenever --wait says so', (t) => {
+  const failed = makeRow('b', { release: null, target: 'two', state: 'failed' })
+  t.is(first(makeRow('a', { release: 'two', state: 'running' }), failed), 'failed')
+  t.is(stateOf({ nodes: [failed] }), 'failed', 'no node has an app to roll it out on')
+  t.not(stateOf({ nodes: [failed, makeRow('a')] }), 'failed')
+  const afterCrashes = (release: string, member: boolean) => {
+    const faults = { lostQuorum: { release, members: 3 } }
+    return stateOf({
+      outcome: 'completed',
+      nodes: [makeRow('a', { release: 'two', member, faults })]
+    })
+  }
+  t.is(afterCrashes('two', true), 'failed')
+  t.alike([afterCrashes('one', true), afterCrashes('two', false)], ['completed', 'completed'])
+})
+
 test('the outlook gives the cause of a halt or a stall, and the summary repeats it', (t) => {
   const halted = observe({ outcome: 'halted', shadows: { ok: 0, failed: 2, unable: 0 } })
   t.ok(halted.outlook?.text.endsWith('(2 failed tests without traffic)'))
@@ -296,10 +329,7 @@ test('a release that has exited is not said to run, but one that has just starte
   ].map((app) =>
     describe({ nodes: [makeRow('a', { release: 'two', state: 'trial', faults: { app } })] })
   )
-  t.is(
-    exited,
-    'v2 is rolling out and runs on 0 of 1 node (and installed on 1 without a working app).'
-  )
+  t.is(exited, 'v2 is rolling out; no node serves it now (installed on 1 without a working app).')
   t.is(started, 'v2 is rolling out and runs on 1 of 1 node.')
 })
 
