@@ -3,15 +3,11 @@ import { analysisRows, guessedSignals, measuredSignals } from '../lib/core/blame
 import { attemptRows } from '../lib/core/blame/attempts.ts'
 import type { Decision } from '../lib/core/blame/blame.ts'
 import { cutOffRows } from '../lib/core/rollout/analysis/checks/cut-off.ts'
-import { machineRows } from '../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../lib/core/blame/other-rows.ts'
-import { processRows } from '../lib/core/blame/process-rows.ts'
+import { processRows, machineRows } from '../lib/core/blame/process-rows.ts'
 import { worseReadingRows } from '../lib/core/rollout/analysis/checks/declared/observe.ts'
 import { releaseCommandRows } from '../lib/core/blame/release-command-rows.ts'
-import {
-  missingRiseRows,
-  standstillRows
-} from '../lib/core/rollout/analysis/checks/declared/standstill.ts'
+import { standstillRows } from '../lib/core/rollout/analysis/checks/declared/standstill.ts'
 import { turnRows } from '../lib/core/blame/turn-rows.ts'
 import { code, table, type Row } from './markdown.ts'
 
@@ -48,7 +44,7 @@ function section(rows: Rows, factsType: string, describe: Describe): Row {
 
 export function blamePage(describe: Describe): Row {
   const questions = Object.entries({ ...otherRows, releaseCommandRows }).flatMap(([name, rows]) => {
-    const factsType = name.replace(/^./, (first) => first.toUpperCase()).replace(/Rows$/, 'Facts')
+    const factsType = name in otherRows ? 'QuestionFacts' : 'ReleaseCommandFacts'
     return [`### ${describe(name)}`].concat(section(rows, factsType, describe))
   })
   return [
@@ -82,8 +78,6 @@ export function blamePage(describe: Describe): Row {
     '### A standstill of all nodes',
     'These rows apply while the new version serves. Only `continue` lets the rollout go on.',
     ...section(standstillRows, 'StandstillFacts', describe),
-    '### A reading that has yet to rise',
-    ...section(missingRiseRows, 'MissingRiseFacts', describe),
     '### A reading that is worse',
     ...section(worseReadingRows, 'WorseReadingFacts', describe),
     '### Several members with one symptom',

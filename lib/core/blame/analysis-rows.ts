@@ -93,7 +93,38 @@ function askWithoutRollback(
   }
 }
 
-const whileNewVersionServes: readonly AnalysisRow[] = [
+export const analysisRows: readonly AnalysisRow[] = [
+  {
+    name: 'accepted',
+    when: { isWaived: true },
+    action: 'continue',
+    explanation:
+      "The release's author or its signers have accepted this kind of finding, so it does not count."
+  },
+  {
+    name: 'lost-with-rollback',
+    when: {
+      signal: ['idle', 'refusals', 'latency', 'new-paths', ...blockingSignals],
+      isRollback: true
+    },
+    action: 'continue',
+    explanation:
+      'A rollback gives up the jobs, routes and speed that a later version brought, so their loss does not count.'
+  },
+  {
+    name: 'no-block-of-hotfix',
+    when: { signal: blockingSignals, isHotfix: true },
+    action: 'continue',
+    explanation:
+      'The finding could only delay the hotfix, which replaces a harmful version, so it does not count.'
+  },
+  {
+    name: 'only-blocks',
+    when: { signal: blockingSignals },
+    action: 'ask',
+    explanation:
+      'The finding may be intended or have another cause, so the node blocks the rollout and asks the signers.'
+  },
   {
     name: 'both-measure-worse',
     when: { oldVersion: 'fails' },
@@ -209,42 +240,7 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     action: 'test-previous',
     explanation:
       'The release measures worse than the previous version did, so the node rolls back to test that version.'
-  }
-]
-
-export const analysisRows: readonly AnalysisRow[] = [
-  {
-    name: 'accepted',
-    when: { isWaived: true },
-    action: 'continue',
-    explanation:
-      "The release's author or its signers have accepted this kind of finding, so it does not count."
   },
-  {
-    name: 'lost-with-rollback',
-    when: {
-      signal: ['idle', 'refusals', 'latency', 'new-paths', ...blockingSignals],
-      isRollback: true
-    },
-    action: 'continue',
-    explanation:
-      'A rollback gives up the jobs, routes and speed that a later version brought, so their loss does not count.'
-  },
-  {
-    name: 'no-block-of-hotfix',
-    when: { signal: blockingSignals, isHotfix: true },
-    action: 'continue',
-    explanation:
-      'The finding could only delay the hotfix, which replaces a harmful version, so it does not count.'
-  },
-  {
-    name: 'only-blocks',
-    when: { signal: blockingSignals },
-    action: 'ask',
-    explanation:
-      'The finding may be intended or have another cause, so the node blocks the rollout and asks the signers.'
-  },
-  ...whileNewVersionServes,
   {
     name: 'undecided',
     when: {},

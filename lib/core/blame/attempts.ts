@@ -10,7 +10,7 @@
  */
 import { MINUTE, SECOND } from '../base/units.ts'
 import { guessedSignals, measuredSignals, type BlameSignal } from './analysis-rows.ts'
-import { findRow, type FaultRow } from './blame.ts'
+import { findRow, type FaultRow, given } from './blame.ts'
 
 /** `judgeAttempt` completes them. */
 export interface AttemptFacts {
@@ -70,14 +70,14 @@ const whenOldVersionWorks: readonly AttemptRow[] = [
   // Each attempt with a wrong password can harm, and setting the values again is cheap.
   {
     name: 'variables-refused',
-    when: { signal: 'variables', oldVersion: 'works' },
+    when: { signal: 'variables' },
     action: 'roll-back',
     fault: 'release',
     explanation: 'The app works only with the previous variables, so the node refuses the new ones.'
   },
   {
     name: 'attempt-after-boot',
-    when: { oldVersion: 'works', followsBoot: true },
+    when: { followsBoot: true },
     action: 'retry',
     counting: 'no-confirmation',
     explanation:
@@ -86,7 +86,7 @@ const whenOldVersionWorks: readonly AttemptRow[] = [
   // Whoever controls a link can cause this.
   {
     name: 'cut-off-returned',
-    when: { signal: 'cut-off', oldVersion: 'works', isRepeat: true },
+    when: { signal: 'cut-off', isRepeat: true },
     action: 'roll-back',
     fault: 'host',
     explanation:
@@ -96,7 +96,6 @@ const whenOldVersionWorks: readonly AttemptRow[] = [
     name: 'outage-may-have-returned',
     when: {
       signal: ['requests', 'new-paths'],
-      oldVersion: 'works',
       isRepeat: true,
       resemblesOutage: true,
       isLastAttempt: false
@@ -108,7 +107,7 @@ const whenOldVersionWorks: readonly AttemptRow[] = [
   },
   {
     name: 'regression-returned',
-    when: { oldVersion: 'works', isRepeat: true },
+    when: { isRepeat: true },
     action: 'roll-back',
     fault: 'release',
     explanation:
@@ -117,14 +116,14 @@ const whenOldVersionWorks: readonly AttemptRow[] = [
   // After an outage the release gets one more attempt, since the outage may have returned.
   {
     name: 'only-new-fails',
-    when: { oldVersion: 'works', isRepeat: false, hasWorkedNowhere: true, isFirstAttempt: true },
+    when: { isRepeat: false, hasWorkedNowhere: true, isFirstAttempt: true },
     action: 'roll-back',
     fault: 'release',
     explanation: 'The release failed, and nothing points to an outage, so the release is blamed.'
   },
   {
     name: 'second-attempt',
-    when: { oldVersion: 'works', isRepeat: false },
+    when: { isRepeat: false },
     action: 'retry',
     explanation:
       'The previous version works, but an outage may have ended just then, so the release gets a second attempt.'
@@ -346,7 +345,7 @@ export const attemptRows: readonly AttemptRow[] = [
     explanation:
       'The signers have accepted this kind of finding, so the node tries the release again.'
   },
-  ...whenOldVersionWorks,
+  ...given({ oldVersion: 'works' }, whenOldVersionWorks),
   ...bySymptom,
   ...whenBothFail,
   {

@@ -23,6 +23,14 @@ export interface FaultRow<Facts, Action extends string> extends Row<Facts, Actio
   readonly fault?: 'release' | 'host' | 'outage'
 }
 
+/** Adds the conditions that these rows have in common. */
+export function given<R extends { readonly when: object }>(
+  common: R['when'],
+  rows: readonly R[]
+): readonly R[] {
+  return rows.map((row) => ({ ...row, when: { ...common, ...row.when } }))
+}
+
 /** The first row that matches decides. The last row has no conditions. A missing fact is false. */
 export function findRow<Facts, Answer>(
   rows: readonly (Answer & Pick<Row<Facts, string>, 'when'>)[],

@@ -7,9 +7,8 @@
 import type { Row } from './blame.ts'
 import type { ProcessFacts } from './process-rows.ts'
 
-type Rows<Facts, Action extends string> = readonly Row<Facts, Action>[]
-
-export interface TrialExitFacts {
+/** The caller of a table gives the facts that its rows name. */
+export interface QuestionFacts {
   /** A healthy process has exited with 0. */
   readonly isPlanned: boolean
   /** The release was installed while its group was down. */
@@ -18,16 +17,78 @@ export interface TrialExitFacts {
   readonly hasStandby: boolean
   /** The app has been down since an exclusive handover, and a rollback would end that. */
   readonly prolongsPause: boolean
-  /** It is the third exit within a minute. */
+  /** The release keeps exiting: three times in a minute of its trial, or later without a fault of the machine. */
   readonly isCrashLoop: boolean
-  /** A fault of the machine explains the exit. */
+  /** A fault of the machine explains the failure. */
   readonly hasHostFault: boolean
   /** The release has been started three times in this trial. */
   readonly hasUsedStarts: boolean
+  /** What ended the last run. `boot`: the node was stopped or went down. `other`: nothing has run yet, or the node does not know. */
+  readonly after: 'planned-exit' | 'crash' | 'boot' | 'other'
+  /** What the version's running web process does with its probe. `none`: it has no result, or no traffic. */
+  readonly probe: 'passes' | 'fails' | 'none'
+  /** The handover lets both versions run at once. */
+  readonly overlaps: boolean
+  /** The operator has rolled this version back, or the signers have aborted it. */
+  readonly isRejected: boolean
+  /** The version has missed its watchdog, or is being killed for its memory. */
+  readonly isKilled: boolean
+  /** The old version has just worked beside or instead of the release, which then failed again. */
+  readonly wasTested: boolean
+  /** The process of the release that failed. */
+  readonly process: 'web' | 'worker'
+  /** The release has worked, on this node or on another. */
+  readonly hasWorked: boolean
+  /** The release passed its probe during this attempt. */
+  readonly hasServed: boolean
+  /** An earlier attempt has failed without a sign of an outage. */
+  readonly hasFailedBefore: boolean
+  /** By what is known so far, the rows for processes would blame the release. */
+  readonly wouldBeBlamed: boolean
+  /** Both versions can run at once and be probed separately. */
+  readonly canOverlap: boolean
+  /** The old version can run on the present state, without a down migration. */
+  readonly sharesState: boolean
+  /** The rollout is complete. */
+  readonly isCompleted: boolean
+  /** The release has been started once more since the test, and has failed again. */
+  readonly hasRetried: boolean
+  /** The node has not found a rollback to be impossible. */
+  readonly canRollBack: boolean
+  /** An operator has rolled the release back. */
+  readonly isByOperator: boolean
+  /** The installed version is the old one, or the app is under `maxUnavailable`. */
+  readonly mayWaitForService: boolean
+  /** The installed version has just exited, and its last output says that it cannot reach another service. */
+  readonly loggedConnectionError: boolean
+  /** The other version still answers requests, or the release was serving when the rollback began. */
+  readonly wasServing: boolean
+  /** The other members under `maxUnavailable`, as for processes. */
+  readonly group: ProcessFacts['group']
+  /** An operator has shut the member down in good order. */
+  readonly wasShutDown: boolean
+  /** Before its shutdown, the member said that its app fails, for long enough to block the rollout. */
+  readonly wasHarmed: boolean
+  /** The release has a late failure for which it is only restarted. */
+  readonly isExcused: boolean
+  /** The app fails together with other members of its cluster. */
+  readonly sharesOutage: boolean
+  /** The machine or its launcher started within the last ten minutes. */
+  readonly followsBoot: boolean
+  /** Only a worker fails, which kept crashing with the previous values too. */
+  readonly wasBroken: boolean
+  /** The egress check is required, or the node has no running version to compare with. */
+  readonly isRequired: boolean
+  /** The operator's `policy.strike` lists the destination. */
+  readonly isStruck: boolean
+  /** The value of one of the app's variables names the destination. */
+  readonly isNamed: boolean
 }
 
+type Rows<Action extends string> = readonly Row<QuestionFacts, Action>[]
+
 /** What follows when the web process exits during its trial? */
-export const trialExitRows: Rows<TrialExitFacts, 'restart' | 'hold' | 'roll-back'> = [
+export const trialExitRows: Rows<'restart' | 'hold' | 'roll-back'> = [
   {
     name: 'planned-exit',
     when: { isPlanned: true },
@@ -83,17 +144,8 @@ export const trialExitRows: Rows<TrialExitFacts, 'restart' | 'hold' | 'roll-back
   }
 ]
 
-export interface TrialStartFacts {
-  /** What ended the last run. `boot`: the node was stopped or went down. `other`: nothing has run yet, or the node does not know. */
-  readonly after: 'planned-exit' | 'crash' | 'boot' | 'other'
-  /** The release was installed while its group was down. */
-  readonly isOutageFix: boolean
-  /** The release has been started three times in this trial. */
-  readonly hasUsedStarts: boolean
-}
-
 /** May the release start once more during its trial? */
-export const trialStartRows: Rows<TrialStartFacts, 'start-uncounted' | 'roll-back' | 'start'> = [
+export const trialStartRows: Rows<'start-uncounted' | 'roll-back' | 'start'> = [
   {
     name: 'start-after-planned-exit',
     when: { after: 'planned-exit' },
@@ -128,13 +180,8 @@ export const trialStartRows: Rows<TrialStartFacts, 'start-uncounted' | 'roll-bac
   }
 ]
 
-export interface OwnRollbackFacts {
-  /** The release was installed while its group was down. */
-  readonly isOutageFix: boolean
-}
-
 /** May the node roll back by its own judgement? */
-export const ownRollbackRows: Rows<OwnRollbackFacts, 'keep' | 'roll-back'> = [
+export const ownRollbackRows: Rows<'keep' | 'roll-back'> = [
   {
     name: 'outage-fix-stays',
     when: { isOutageFix: true },
@@ -150,19 +197,8 @@ export const ownRollbackRows: Rows<OwnRollbackFacts, 'keep' | 'roll-back'> = [
   }
 ]
 
-export interface OutgoingFacts {
-  /** What the version's running web process does with its probe. `none`: it has no result, or no traffic. */
-  readonly probe: 'passes' | 'fails' | 'none'
-  /** The handover lets both versions run at once. */
-  readonly overlaps: boolean
-  /** The operator has rolled this version back, or the signers have aborted it. */
-  readonly isRejected: boolean
-  /** It has missed its watchdog, or is being killed for its memory. */
-  readonly isKilled: boolean
-}
-
 /** Does a version keep its traffic while the node starts the other version? */
-export const outgoingRows: Rows<OutgoingFacts, 'serve' | 'stop'> = [
+export const outgoingRows: Rows<'serve' | 'stop'> = [
   {
     name: 'serves-until-replaced',
     when: { probe: 'passes' },
@@ -184,23 +220,8 @@ export const outgoingRows: Rows<OutgoingFacts, 'serve' | 'stop'> = [
   }
 ]
 
-export interface OldVersionBackFacts {
-  /** The old version has just worked beside or instead of the release, which then failed again. */
-  readonly wasTested: boolean
-  /** The process of the release that failed. */
-  readonly process: 'web' | 'worker'
-  /** The release has worked, on this node or on another. */
-  readonly hasWorked: boolean
-  /** The release passed its probe during this attempt. */
-  readonly hasServed: boolean
-  /** An earlier attempt has failed without a sign of an outage. */
-  readonly hasFailedBefore: boolean
-  /** By what is known so far, the rows for processes would blame the release. */
-  readonly wouldBeBlamed: boolean
-}
-
 /** Is one passed probe of the old version enough after a rollback? */
-export const oldVersionBackRows: Rows<OldVersionBackFacts, 'judge' | 'observe'> = [
+export const oldVersionBackRows: Rows<'judge' | 'observe'> = [
   {
     name: 'old-version-tested',
     when: { wasTested: true, wouldBeBlamed: true },
@@ -251,20 +272,8 @@ export const oldVersionBackRows: Rows<OldVersionBackFacts, 'judge' | 'observe'> 
   }
 ]
 
-export interface LateTestFacts {
-  /** Both versions can run at once and be probed separately. */
-  readonly canOverlap: boolean
-  /** The old version can run on the present state, without a down migration. */
-  readonly sharesState: boolean
-  /** The rollout is complete. */
-  readonly isCompleted: boolean
-}
-
 /** How is the old version tested after a late failure? */
-export const lateTestRows: Rows<
-  LateTestFacts,
-  'test-beside' | 'roll-back' | 'keep' | 'test-instead'
-> = [
+export const lateTestRows: Rows<'test-beside' | 'roll-back' | 'keep' | 'test-instead'> = [
   {
     name: 'test-beside',
     when: { canOverlap: true, sharesState: true },
@@ -294,13 +303,8 @@ export const lateTestRows: Rows<
   }
 ]
 
-export interface LateTestFailedFacts {
-  /** Both versions can run at once and be probed separately. */
-  readonly canOverlap: boolean
-}
-
 /** What follows when the old version fails that test too? */
-export const lateTestFailedRows: Rows<LateTestFailedFacts, 'test-again' | 'keep'> = [
+export const lateTestFailedRows: Rows<'test-again' | 'keep'> = [
   {
     name: 'repeat-test',
     when: { canOverlap: true },
@@ -317,17 +321,8 @@ export const lateTestFailedRows: Rows<LateTestFailedFacts, 'test-again' | 'keep'
   }
 ]
 
-export interface LateRetryFacts {
-  /** The release has been started once more since the test, and has failed again. */
-  readonly hasRetried: boolean
-  /** The rollout is complete. */
-  readonly isCompleted: boolean
-  /** The release keeps exiting, and no fault of the machine explains that. */
-  readonly isCrashLoop: boolean
-}
-
 /** How does a release get its second attempt after the old version has passed that test? */
-export const lateRetryRows: Rows<LateRetryFacts, 'restart' | 'roll-back'> = [
+export const lateRetryRows: Rows<'restart' | 'roll-back'> = [
   {
     name: 'failed-after-test',
     when: { hasRetried: true },
@@ -358,17 +353,8 @@ export const lateRetryRows: Rows<LateRetryFacts, 'restart' | 'roll-back'> = [
   }
 ]
 
-export interface LateReportFacts {
-  /** A fault of the machine explains the failure. */
-  readonly hasHostFault: boolean
-  /** The rollout is complete. */
-  readonly isCompleted: boolean
-  /** The node has not found a rollback to be impossible. */
-  readonly canRollBack: boolean
-}
-
 /** Does a late failure enter the node's reports? */
-export const lateReportRows: Rows<LateReportFacts, 'ignore' | 'count'> = [
+export const lateReportRows: Rows<'ignore' | 'count'> = [
   {
     name: 'late-host-fault',
     when: { hasHostFault: true },
@@ -389,19 +375,8 @@ export const lateReportRows: Rows<LateReportFacts, 'ignore' | 'count'> = [
   }
 ]
 
-export interface FailedRollbackFacts {
-  /** An operator has rolled the release back. */
-  readonly isByOperator: boolean
-  /** The installed version is the old one, or the app is under `maxUnavailable`. */
-  readonly mayWaitForService: boolean
-  /** The installed version has just exited, and its last output says that it cannot reach another service. */
-  readonly loggedConnectionError: boolean
-  /** The other version still answers requests, or the release was serving when the rollback began. */
-  readonly wasServing: boolean
-}
-
 /** May the node return to the release when the old version does not start after a rollback? */
-export const failedRollbackRows: Rows<FailedRollbackFacts, 'keep' | 'switch'> = [
+export const failedRollbackRows: Rows<'keep' | 'switch'> = [
   {
     name: 'rejected-by-operator',
     when: { isByOperator: true },
@@ -430,13 +405,8 @@ export const failedRollbackRows: Rows<FailedRollbackFacts, 'keep' | 'switch'> = 
   }
 ]
 
-export interface MemberProbeFacts {
-  /** The other members under `maxUnavailable`, as for processes. */
-  readonly group: ProcessFacts['group']
-}
-
 /** Does a member's failed probe say anything about its release? */
-export const memberProbeRows: Rows<MemberProbeFacts, 'ignore' | 'count'> = [
+export const memberProbeRows: Rows<'ignore' | 'count'> = [
   {
     name: 'probe-needs-group',
     when: { group: ['unknown', 'down'] },
@@ -451,15 +421,8 @@ export const memberProbeRows: Rows<MemberProbeFacts, 'ignore' | 'count'> = [
   }
 ]
 
-export interface MemberDownFacts {
-  /** An operator has shut the member down in good order. */
-  readonly wasShutDown: boolean
-  /** Before that, the member said that its app fails, for long enough to block the rollout. */
-  readonly wasHarmed: boolean
-}
-
 /** Does it block the rollout that another member of the canary's cluster is down? */
-export const memberDownRows: Rows<MemberDownFacts, 'ignore' | 'count'> = [
+export const memberDownRows: Rows<'ignore' | 'count'> = [
   {
     name: 'member-shut-down',
     when: { wasShutDown: true, wasHarmed: false },
@@ -475,19 +438,8 @@ export const memberDownRows: Rows<MemberDownFacts, 'ignore' | 'count'> = [
   }
 ]
 
-export interface TrafficFacts {
-  /** The rollout is complete. */
-  readonly isCompleted: boolean
-  /** The release has a late failure for which it is only restarted. */
-  readonly isExcused: boolean
-  /** The app fails together with other members of its cluster. */
-  readonly sharesOutage: boolean
-  /** The machine or its launcher started within the last ten minutes. */
-  readonly followsBoot: boolean
-}
-
 /** Does a window of measurements enter the analysis? */
-export const trafficRows: Rows<TrafficFacts, 'ignore' | 'count'> = [
+export const trafficRows: Rows<'ignore' | 'count'> = [
   {
     name: 'traffic-while-excused',
     when: { isCompleted: true, isExcused: true },
@@ -510,13 +462,8 @@ export const trafficRows: Rows<TrafficFacts, 'ignore' | 'count'> = [
   { name: 'traffic-counts', when: {}, action: 'count', explanation: 'The measurements count.' }
 ]
 
-export interface VariablesFacts {
-  /** Only a worker fails, which kept crashing with the previous values too. */
-  readonly wasBroken: boolean
-}
-
 /** What follows when a process fails with new variables? */
-export const variablesRows: Rows<VariablesFacts, 'ignore' | 'test-previous'> = [
+export const variablesRows: Rows<'ignore' | 'test-previous'> = [
   {
     name: 'broken-before-variables',
     when: { wasBroken: true },
@@ -531,17 +478,8 @@ export const variablesRows: Rows<VariablesFacts, 'ignore' | 'test-previous'> = [
   }
 ]
 
-export interface NewDestinationFacts {
-  /** The egress check is required, or the node has no running version to compare with. */
-  readonly isRequired: boolean
-  /** The operator's `policy.strike` lists the destination. */
-  readonly isStruck: boolean
-  /** The value of one of the app's variables names it. */
-  readonly isNamed: boolean
-}
-
 /** What follows when a shadow run tries a destination that is neither declared nor tried by the running version? */
-export const newDestinationRows: Rows<NewDestinationFacts, 'fail' | 'expect' | 'ask'> = [
+export const newDestinationRows: Rows<'fail' | 'expect' | 'ask'> = [
   {
     name: 'destination-must-be-declared',
     when: { isRequired: true },

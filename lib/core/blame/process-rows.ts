@@ -1,10 +1,10 @@
 /**
- * The rules for a process that exits, keeps crashing or fails its health probe. The first row whose `when`
- * matches the facts gives the action, and `fault` says what is to blame. The trial is the time after a
- * handover in which a failure causes a rollback. A group is a cluster of nodes (members) that limits how many
- * may be down, so a member needs its turn to stop its app.
+ * The rules for a process that exits, keeps crashing or fails its health probe, or whose machine goes down. The
+ * first row whose `when` matches the facts gives the action, and `fault` says what is to blame. The trial is the
+ * time after a handover in which a failure causes a rollback. A group is a cluster of nodes (members) that limits
+ * how many may be down, so a member needs its turn to stop its app.
  */
-import type { FaultRow } from './blame.ts'
+import { type FaultRow, given } from './blame.ts'
 
 /** `processFacts` in `cutover/failure-blame.ts` computes them. */
 export interface ProcessFacts {
@@ -77,14 +77,14 @@ const hasWorked = ['here', 'elsewhere'] as const
 const withoutRollback: readonly ProcessRow[] = [
   {
     name: 'no-test-after-boot',
-    when: { oldVersion: 'untestable', followsBoot: true },
+    when: { followsBoot: true },
     action: 'wait',
     explanation:
       'The release failed just after a boot, when a service may be late, so the node keeps restarting it and does not blame it.'
   },
   {
     name: 'first-install-failed',
-    when: { oldVersion: 'untestable', isFirstInstall: true },
+    when: { isFirstInstall: true },
     action: 'wait',
     fault: 'release',
     explanation:
@@ -92,7 +92,7 @@ const withoutRollback: readonly ProcessRow[] = [
   },
   {
     name: 'no-way-to-test',
-    when: { oldVersion: 'untestable', symptom: ['present', 'lasting'], hasWorked },
+    when: { symptom: ['present', 'lasting'], hasWorked },
     action: 'wait',
     explanation:
       'The release has worked before and the node cannot roll back, so it keeps restarting the release and does not blame it.'
@@ -100,19 +100,14 @@ const withoutRollback: readonly ProcessRow[] = [
   // Three exits take only seconds, and so does the restart of a service.
   {
     name: 'brief-crashes-without-rollback',
-    when: {
-      signal: ['exit', 'crash-loop'],
-      oldVersion: 'untestable',
-      symptom: 'present',
-      group: 'none'
-    },
+    when: { signal: ['exit', 'crash-loop'], symptom: 'present', group: 'none' },
     action: 'wait',
     explanation:
       'The node cannot roll back, and a service may only be restarting, so it restarts the release for a minute before it blames it.'
   },
   {
     name: 'fails-without-rollback',
-    when: { oldVersion: 'untestable' },
+    when: {},
     action: 'wait',
     fault: 'release',
     explanation:
@@ -124,7 +119,7 @@ const withoutRollback: readonly ProcessRow[] = [
 const afterConversion: readonly ProcessRow[] = [
   {
     name: 'conversion-connection-error',
-    when: { oldVersion: 'incompatible', loggedConnectionError: true },
+    when: { loggedConnectionError: true },
     action: 'retry',
     fault: 'outage',
     explanation:
@@ -132,7 +127,7 @@ const afterConversion: readonly ProcessRow[] = [
   },
   {
     name: 'conversion-group-down',
-    when: { oldVersion: 'incompatible', loggedConnectionError: false, group: 'down' },
+    when: { loggedConnectionError: false, group: 'down' },
     action: 'retry',
     fault: 'outage',
     explanation:
@@ -140,26 +135,21 @@ const afterConversion: readonly ProcessRow[] = [
   },
   {
     name: 'conversion-awaits-group',
-    when: {
-      oldVersion: 'incompatible',
-      loggedConnectionError: false,
-      group: 'unknown',
-      signal: 'probe'
-    },
+    when: { loggedConnectionError: false, group: 'unknown', signal: 'probe' },
     action: 'retry',
     explanation:
       'Other members of the cluster may be down too, so the node runs the release that has converted the data while it waits for their answers.'
   },
   {
     name: 'conversion-again',
-    when: { oldVersion: 'incompatible', symptom: 'present' },
+    when: { symptom: 'present' },
     action: 'retry',
     explanation:
       'The previous version cannot read the converted data, so the node starts the release again before it blames it.'
   },
   {
     name: 'conversion-keeps-failing',
-    when: { oldVersion: 'incompatible', symptom: 'lasting', hasRun: true },
+    when: { symptom: 'lasting', hasRun: true },
     action: 'wait',
     fault: 'release',
     explanation:
@@ -167,7 +157,7 @@ const afterConversion: readonly ProcessRow[] = [
   },
   {
     name: 'conversion-without-rollback',
-    when: { oldVersion: 'incompatible', symptom: 'lasting', hasRun: false, canRollBack: false },
+    when: { symptom: 'lasting', hasRun: false, canRollBack: false },
     action: 'wait',
     fault: 'release',
     explanation:
@@ -176,7 +166,7 @@ const afterConversion: readonly ProcessRow[] = [
   // The old version starts by itself once the operator has restored the data.
   {
     name: 'conversion-failed',
-    when: { oldVersion: 'incompatible' },
+    when: {},
     action: 'roll-back',
     fault: 'release',
     explanation:
@@ -188,7 +178,7 @@ const afterConversion: readonly ProcessRow[] = [
 const beforeTest: readonly ProcessRow[] = [
   {
     name: 'host-fault',
-    when: { oldVersion: 'untested', stage: 'completed', isInTrial: false, hasHostFault: true },
+    when: { stage: 'completed', isInTrial: false, hasHostFault: true },
     action: 'wait',
     fault: 'host',
     excuse: 'host',
@@ -197,13 +187,7 @@ const beforeTest: readonly ProcessRow[] = [
   },
   {
     name: 'connection-error',
-    when: {
-      oldVersion: 'untested',
-      stage: 'completed',
-      isInTrial: false,
-      loggedConnectionError: true,
-      sharesCrash: false
-    },
+    when: { stage: 'completed', isInTrial: false, loggedConnectionError: true, sharesCrash: false },
     action: 'wait',
     fault: 'outage',
     excuse: 'dependency',
@@ -212,7 +196,7 @@ const beforeTest: readonly ProcessRow[] = [
   },
   {
     name: 'node-start',
-    when: { oldVersion: 'untested', stage: 'completed', isInTrial: false, followsNodeStart: true },
+    when: { stage: 'completed', isInTrial: false, followsNodeStart: true },
     action: 'wait',
     fault: 'host',
     excuse: 'restart',
@@ -221,7 +205,7 @@ const beforeTest: readonly ProcessRow[] = [
   },
   {
     name: 'outage-fix',
-    when: { oldVersion: 'untested', isOutageFix: true },
+    when: { isOutageFix: true },
     action: 'wait',
     fault: 'outage',
     isHeld: true,
@@ -229,7 +213,7 @@ const beforeTest: readonly ProcessRow[] = [
   },
   {
     name: 'group-may-be-down',
-    when: { oldVersion: 'untested', signal: 'probe', group: 'unknown' },
+    when: { signal: 'probe', group: 'unknown' },
     action: 'wait',
     isHeld: true,
     explanation:
@@ -237,7 +221,7 @@ const beforeTest: readonly ProcessRow[] = [
   },
   {
     name: 'group-is-down',
-    when: { oldVersion: 'untested', signal: 'probe', group: 'down', isInTrial: false },
+    when: { signal: 'probe', group: 'down', isInTrial: false },
     action: 'wait',
     fault: 'outage',
     explanation: 'Other members of the cluster are down too, so the node keeps the app running.'
@@ -245,13 +229,7 @@ const beforeTest: readonly ProcessRow[] = [
   // A first install has no version to go back to, and so would only be blamed.
   {
     name: 'group-down-at-first-install',
-    when: {
-      oldVersion: 'untested',
-      signal: 'probe',
-      group: 'down',
-      isInTrial: true,
-      isFirstInstall: true
-    },
+    when: { signal: 'probe', group: 'down', isInTrial: true, isFirstInstall: true },
     action: 'wait',
     fault: 'outage',
     isHeld: true,
@@ -260,7 +238,7 @@ const beforeTest: readonly ProcessRow[] = [
   },
   {
     name: 'unready-member',
-    when: { oldVersion: 'untested', signal: 'probe', group: ['healthy', 'down'], needsTurn: true },
+    when: { signal: 'probe', group: ['healthy', 'down'], needsTurn: true },
     action: 'wait',
     isHeld: true,
     explanation:
@@ -269,7 +247,6 @@ const beforeTest: readonly ProcessRow[] = [
   {
     name: 'worker-connection-error',
     when: {
-      oldVersion: 'untested',
       process: 'worker',
       stage: ['rolling-out', 'completed'],
       hasWorked: 'here',
@@ -285,7 +262,6 @@ const beforeTest: readonly ProcessRow[] = [
   {
     name: 'brief-worker-crashes',
     when: {
-      oldVersion: 'untested',
       signal: 'crash-loop',
       process: 'worker',
       stage: ['rolling-out', 'completed'],
@@ -299,7 +275,7 @@ const beforeTest: readonly ProcessRow[] = [
   },
   {
     name: 'serving-member',
-    when: { oldVersion: 'untested', needsTurn: true },
+    when: { needsTurn: true },
     action: 'wait',
     isHeld: true,
     explanation:
@@ -308,7 +284,6 @@ const beforeTest: readonly ProcessRow[] = [
   {
     name: 'recent-crash-loop',
     when: {
-      oldVersion: 'untested',
       signal: 'crash-loop',
       isInTrial: false,
       isRecent: true,
@@ -323,20 +298,56 @@ const beforeTest: readonly ProcessRow[] = [
   },
   {
     name: 'still-serving',
-    when: { oldVersion: 'untested', isServing: true, isInTrial: false },
+    when: { isServing: true, isInTrial: false },
     action: 'wait',
     explanation: 'The web process still serves, so the node only restarts the process that fails.'
   }
 ]
 
 export const processRows: readonly ProcessRow[] = [
-  ...withoutRollback,
-  ...afterConversion,
-  ...beforeTest,
+  ...given({ oldVersion: 'untestable' }, withoutRollback),
+  ...given({ oldVersion: 'incompatible' }, afterConversion),
+  ...given({ oldVersion: 'untested' }, beforeTest),
   {
     name: 'process-failed',
     when: {},
     action: 'test-previous',
     explanation: 'A process of the release failed, so the node tests the previous version.'
+  }
+]
+
+/** `cutover/edges/unclean-stops.ts` computes them. */
+export interface MachineFacts {
+  /**
+   * `untestable`: the node cannot roll back. `in-outage`: at the last stop, the app was failing
+   * together with other members of its cluster.
+   */
+  readonly oldVersion: 'untested' | 'untestable' | 'in-outage'
+}
+
+/** For a machine that keeps going down soon after a release has started. */
+export const machineRows: readonly FaultRow<MachineFacts, 'test-previous' | 'wait'>[] = [
+  {
+    name: 'machine-down-without-rollback',
+    when: { oldVersion: 'untestable' },
+    action: 'wait',
+    explanation:
+      'The machine keeps going down, and the node cannot test the previous version, so it starts the release again and does not blame it.'
+  },
+  // Operators reset the members of a cluster that is down, and no version can work meanwhile.
+  {
+    name: 'machine-down-in-outage',
+    when: { oldVersion: 'in-outage' },
+    action: 'wait',
+    fault: 'outage',
+    explanation:
+      'The machine went down while the cluster was down too, so the node starts the release again and does not blame it.'
+  },
+  {
+    name: 'machine-keeps-going-down',
+    when: {},
+    action: 'test-previous',
+    explanation:
+      'The machine has gone down uncleanly three times in a row soon after the release started, so the node tests the previous version.'
   }
 ]

@@ -23,7 +23,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
     edits: [
       [
         verification,
-        "attribute(analysis, 'affected', settings, context)",
+        "attribute(analysis, 'affected', run)",
         "attribute(analysis, 'recovered', settings, context)"
       ]
     ],
@@ -102,17 +102,17 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   },
   'analysis-errors': {
     description: 'the canary analysis ignores failed requests',
-    edits: [[signals, 'errorKind(all, margins.errors),', '']],
+    edits: [[signals, 'errorKind(all, errors),', '']],
     search: 'analysis'
   },
   'analysis-4xx': {
     description: 'the canary analysis ignores 4xx responses',
-    edits: [[signals, 'refusalKind(working, baseline, margins.errors),', '']],
+    edits: [[signals, 'refusalKind(working, baseline, errors),', '']],
     search: 'analysis'
   },
   'analysis-hang': {
     description: 'the canary analysis ignores unanswered requests',
-    edits: [[signals, 'unansweredKind(working, margins.errors),', '']],
+    edits: [[signals, 'unansweredKind(working, errors),', '']],
     search: 'analysis'
   },
   'analysis-tail': {
@@ -233,11 +233,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   'analysis-watch': {
     description: 'a regression after the result is not noticed',
     edits: [
-      [
-        measuring,
-        'findRegression(sinceOnset(analysis), signals, window, settings) ?? analysis',
-        'analysis'
-      ]
+      [measuring, 'findRegression(sinceOnset(analysis), signals, window) ?? analysis', 'analysis']
     ],
     search: 'late-rise'
   }

@@ -17,7 +17,7 @@ export const machineMutants: Readonly<Record<string, Mutant>> = {
   },
   'cut-off-halts': {
     description: 'whoever controls the link of one node can fail a release for all',
-    edits: [['core/blame/attempts.js', "signal: 'cut-off', oldVersion: 'works'", 'signal: []']],
+    edits: [['core/blame/attempts.js', "signal: 'cut-off', isRepeat: true", 'signal: []']],
     search: 'cut-off'
   },
   'cut-off-test-repeats': {

@@ -2,15 +2,11 @@
 import { analysisRows } from '../../../lib/core/blame/analysis-rows.ts'
 import { attemptRows } from '../../../lib/core/blame/attempts.ts'
 import { cutOffRows } from '../../../lib/core/rollout/analysis/checks/cut-off.ts'
-import { machineRows } from '../../../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../../../lib/core/blame/other-rows.ts'
-import { processRows } from '../../../lib/core/blame/process-rows.ts'
+import { processRows, machineRows } from '../../../lib/core/blame/process-rows.ts'
 import { worseReadingRows } from '../../../lib/core/rollout/analysis/checks/declared/observe.ts'
 import { releaseCommandRows } from '../../../lib/core/blame/release-command-rows.ts'
-import {
-  missingRiseRows,
-  standstillRows
-} from '../../../lib/core/rollout/analysis/checks/declared/standstill.ts'
+import { standstillRows } from '../../../lib/core/rollout/analysis/checks/declared/standstill.ts'
 import { turnRows } from '../../../lib/core/blame/turn-rows.ts'
 
 export interface Row {
@@ -28,7 +24,6 @@ export const tables: readonly (readonly Row[])[] = [
   cutOffRows,
   worseReadingRows,
   turnRows,
-  missingRiseRows,
   releaseCommandRows,
   ...Object.values(otherRows)
 ]

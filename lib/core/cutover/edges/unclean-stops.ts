@@ -4,7 +4,6 @@
  * old version. `suspected-failure.ts` judges that test, and the run record preserves it across reboots.
  */
 import { findRow } from '../../blame/blame.ts'
-import { machineRows } from '../../blame/machine-rows.ts'
 import { isCompleted, mayRollBackByItself } from '../failure-blame.ts'
 import { findRollbackTarget } from '../rollback-target.ts'
 import { isTestingMachine, nextWriteMs, soonMs, type RunRecord } from '../run-record.ts'
@@ -15,6 +14,7 @@ import { isBefore, isRestartOp } from './operation.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
 import { beginRollback } from './rollback.ts'
 import { checkOldVersion, machineAttempt, onSuspicionDeadline } from './suspected-failure.ts'
+import { machineRows } from '../../blame/process-rows.ts'
 
 export const uncleanStopsMax = 3
 

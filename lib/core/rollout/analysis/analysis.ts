@@ -133,19 +133,33 @@ export interface Analysis extends Omit<Shared, 'replaced' | 'decidedBy'>, CheckS
   readonly decidedBy?: Shared['decidedBy']
 }
 
-/** What each version did in about `windowMs`. */
+/** What each version did in about `windowMs`, and the settings by which that is judged. */
 export interface AnalysisWindow {
   readonly durationMs: number
   readonly old: Sample
   readonly new: Sample
+  readonly settings: AnalysisSettings
   /** Whether other members have already confirmed a regression, so that the node needs no proof of its own. */
   readonly isConfirmed?: () => boolean
 }
 
+const entered = { elapsedMs: 0, watchMs: 0, waitedMs: null, windows: 0, recent: emptySample }
+
 export function enter(analysis: Analysis, state: AnalysisState): Analysis {
-  const times = { elapsedMs: 0, watchMs: 0, waitedMs: null }
-  return { ...analysis, ...times, state, windows: 0, recent: emptySample }
+  return { ...analysis, ...entered, state }
 }
+
+/** The fields with which a measurement begins, or begins again. */
+export const unmeasured = {
+  ...entered,
+  state: 'measuring',
+  warmedUpMs: null,
+  canary: emptySample,
+  control: emptySample,
+  evidence: new Map<string, number>(),
+  finding: null,
+  route: null
+} as const
 
 /** Records a finding and ends all comparisons. The caller restores any that it needs for the old version. */
 export function regress(analysis: Analysis, finding: Finding): Analysis {
@@ -172,9 +186,7 @@ export function asksAboutRegression({ state, question }: Analysis): boolean {
 
 /** Whether the analysis needs further windows to reach a result. */
 export function isUndecided({ state }: Pick<Analysis, 'state'>): boolean {
-  return (
-    state === 'measuring' || state === 'regressed' || state === 'verifying' || state === 'outage'
-  )
+  return ['measuring', 'regressed', 'verifying', 'outage'].includes(state)
 }
 
 /** Whether the analysis has let the version stay. */

@@ -11,9 +11,14 @@ import {
   type AttemptRow,
   type OldVersionTest
 } from '../../blame/attempts.ts'
-import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, type Analysis } from './analysis.ts'
-import { blameFor, blameSignalOf, isIgnored, type AnalysisContext } from './blame.ts'
+import {
+  blameFor,
+  blameSignalOf,
+  isIgnored,
+  type AnalysisContext,
+  type Conditions
+} from './blame.ts'
 import { compareWithBaseline, isMeasurable } from './checks/requests/measuring.ts'
 import { resemblesOutage, showsUsualErrors } from './checks/requests/gross-failure.ts'
 import { areMostWorse, noMembers } from './turns.ts'
@@ -35,8 +40,8 @@ const turnWindows = 2
 /** Names the row that answers a regression which a check has just found. */
 export function withFirstAnswer(analysis: Analysis, context: AnalysisContext): Analysis {
   if (analysis.state !== 'regressed') return analysis
-  const seen = { of: 'new-version', symptom: 'present' } as const
-  return { ...analysis, decidedBy: blameFor(blameSignalOf(analysis), seen, context).name }
+
+  return { ...analysis, decidedBy: blameFor(blameSignalOf(analysis), context).name }
 }
 
 /** Whether the node has rolled back, and waits for the old version before the next attempt. */
@@ -60,21 +65,18 @@ export function actionOf({ decidedBy }: Analysis): AttemptRow['action'] | undefi
 }
 
 /** Call it after each window. In an outage, ends an overdue wait, or alternates to the new version. */
-export function followOutage(
-  analysis: Analysis,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
+export function followOutage(analysis: Analysis, conditions: Conditions): Analysis {
+  const { settings, context } = conditions
   const { state, elapsedMs, attempt, verification } = analysis
   if (state !== 'outage' || elapsedMs < turnWindows * settings.windowMs) return analysis
   // The rows for a standstill say when that wait ends.
   const isTimed = (analysis.declared?.standstill ?? null) === null
   if (isTimed && elapsedMs >= outagePeriods * settings.periodMs)
-    return endWait(analysis, settings, context)
+    return endWait(analysis, conditions)
   const oldVersion = verification?.isAmbiguous === true ? 'unclear' : 'fails'
   const next = judge(analysis, { oldVersion, hasHadTurn: true }, context)
   if (next.state === 'outage') return analysis
-  return attempt % attemptsPerOutage === 0 ? endWait(analysis, settings, context) : next
+  return attempt % attemptsPerOutage === 0 ? endWait(analysis, conditions) : next
 }
 
 /** Whether the next attempt begins although the old version has not recovered. */
@@ -94,9 +96,9 @@ export function afterRollback(analysis: Analysis, context: AnalysisContext): Ana
 export function attribute(
   analysis: Analysis,
   recovery: Recovery,
-  settings: AnalysisSettings,
-  context: AnalysisContext
+  conditions: Conditions
 ): Analysis {
+  const { settings, context } = conditions
   if (analysis.state !== 'verifying')
     return recovery === 'recovered'
       ? judge(analysis, { oldVersion: 'fails', course: 'ended' }, context)
@@ -112,7 +114,7 @@ export function attribute(
 }
 
 /** The old version has not recovered in the time that it was given. */
-function endWait(before: Analysis, settings: AnalysisSettings, context: AnalysisContext): Analysis {
+function endWait(before: Analysis, { settings, context }: Conditions): Analysis {
   const { control } = before
   const next = judge(before, { oldVersion: 'fails', course: 'lasting' }, context)
   // Errors that never ended were not start-up noise, so the next attempt gets no allowance for them.
@@ -164,20 +166,16 @@ function stateAfter({ action, fault }: AttemptRow, state: Analysis['state']): An
 export function attributeWithoutRollback(
   before: Analysis,
   recovery: Recovery,
-  settings: AnalysisSettings,
-  context: AnalysisContext
+  { settings, context }: Conditions
 ): Analysis {
   const hasEnded = recovery === 'recovered'
   // The time of a question does not count, since the node may yet roll back.
   const isLasting = before.elapsedMs >= settings.periodMs && before.question === null
-  const duration = isLasting ? 'lasting' : 'present'
-  const { name, action, fault } = blameFor(
-    blameSignalOf(before),
-    context.failsOnOldNodes && !hasEnded
-      ? { of: 'old-nodes-too' }
-      : { of: 'kept-version', symptom: hasEnded ? 'ended' : duration },
-    context
-  )
+  const isShared = context.failsOnOldNodes && !hasEnded
+  const { name, action, fault } = blameFor(blameSignalOf(before), context, {
+    oldVersion: isShared ? 'fails' : 'untestable',
+    symptom: hasEnded ? 'ended' : isLasting && !isShared ? 'lasting' : 'present'
+  })
   const analysis = { ...before, decidedBy: name }
   if (fault === 'release') return enter(analysis, 'failed')
   if (action === 'continue') return compareWithBaseline(analysis, settings)

@@ -12,7 +12,6 @@ import {
   emptyRoute,
   emptySample,
   failsAfterAnswering,
-  hasRoutes,
   isEmpty,
   isUserRoute,
   quantileMs,
@@ -23,7 +22,8 @@ import {
   userTally,
   withBusiestRoutes,
   withHangsAsErrors,
-  type Sample
+  type Sample,
+  tallyOfRoutes
 } from './sample.ts'
 import {
   addTallies,
@@ -33,8 +33,7 @@ import {
   failsFarLess,
   isAbove,
   noTally,
-  type Division,
-  type FailureCount
+  type Division
 } from './usual.ts'
 
 export interface Survey {
@@ -107,10 +106,8 @@ function divideRoutes(
   const calmFrom =
     overall?.incidentFrom === null ? overall.isUsual.lastIndexOf(false) + 1 : parts.length
   const divideTogether = (names: readonly string[]): Division | null => {
-    const tallyIn = (part: Sample) =>
-      names.reduce((tally, name) => addTallies(tally, tallyOf(part, name)), noTally)
-    if (tallyIn(whole).failed === 0) return null
-    const series = parts.map(tallyIn)
+    if (tallyOfRoutes(whole, names).failed === 0) return null
+    const series = parts.map((part) => tallyOfRoutes(part, names))
     const division = divide(series, durationsMs)
     const from = division?.incidentFrom ?? calmFrom
     const between = (start: number, end?: number) =>
@@ -168,7 +165,7 @@ export function withPresent(
   present: Sample,
   follows: (route: string, isOutdated: boolean) => boolean
 ): Sample {
-  if (baseline === present || !hasRoutes(baseline)) return baseline
+  if (baseline === present || requestsOf(sumRoutes(baseline.routes.values())) <= 0) return baseline
   const entries = [...present.routes].flatMap(([name, counts]): readonly RouteEntry[] => {
     const [then, now] = [tallyOf(baseline, name), tallyOf(present, name)]
     // A path that this version has always failed gets a route once another version has served it.
@@ -237,6 +234,7 @@ export function recordSample(
     return calm === undefined ? recorded : change(index, { calm })
   }
   const earlier = partsOf(last)
+  const hasChanged: typeof isAbove = (a, b) => evidenceOfChange(a, b) >= partEvidence
   const isNew = differs(sample, earlier.at(-1) ?? sample, hasChanged)
   if (!isNew && last.parts === undefined) return recorded
   const parts = isNew ? [...earlier, join(null)] : [...earlier.slice(0, -1), join(earlier.at(-1))]
@@ -256,16 +254,8 @@ export function latestOf(parts: readonly Sample[], requests: number): Sample {
   )
 }
 
-function hasChanged(a: FailureCount, b: FailureCount): boolean {
-  return evidenceOfChange(a, b) >= partEvidence
-}
-
 /** Whether the test holds for all routes together, or for one of them. */
-function differs(
-  a: Sample,
-  b: Sample,
-  test: (a: FailureCount, b: FailureCount) => boolean
-): boolean {
+function differs(a: Sample, b: Sample, test: typeof isAbove): boolean {
   const names = [...a.routes.keys(), unmatchedRoute]
   return (
     test(userTally(a), userTally(b)) ||
@@ -308,7 +298,7 @@ export function baselineOf(history: History, release: string): Sample {
 
 /** For a rollback, the routes that its files did not serve when they last ran, as `earlier` shows. */
 function isLaterRoute(earlier: readonly Sample[]): (name: string) => boolean {
-  const old = earlier.reduce(addSamples, emptySample)
+  const old = sum(earlier)
   const isKnown = old.requests >= minRequests
   return (name) => isKnown && isUserRoute(name) && (old.routes.get(name)?.successes ?? 0) === 0
 }

@@ -3,7 +3,7 @@
  * table, `analysisRows`, is a list of rules, or rows, whose first match gives the action: test the previous
  * version, ask the signers, wait or continue. This file computes the facts that the rows match.
  */
-import { memoize } from '../../base/memoize.ts'
+import { memoize, cached } from '../../base/memoize.ts'
 import {
   analysisRows,
   type AnalysisFacts,
@@ -13,22 +13,15 @@ import {
 import type { AttemptFacts } from '../../blame/attempts.ts'
 import { findRow } from '../../blame/blame.ts'
 import type { Analysis } from './analysis.ts'
-import { outputSignals } from './checks/processes/error-output.ts'
+import { outputKinds } from './checks/processes/error-output.ts'
 import type { Members } from './turns.ts'
 import type { Finding } from './finding.ts'
+import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 
-/** The analysis adds these facts itself. */
-type OwnFacts = Pick<
-  AnalysisFacts,
-  'isOldVersionNoBetter' | 'isGross' | 'mayBeUsual' | 'hasReturnedOnNewRoutes'
->
-
-/** What the caller knows besides its measurements. */
-export interface AnalysisContext
-  extends
-    Pick<AnalysisFacts, 'isHotfix' | 'isRollback'>,
-    Partial<OwnFacts>,
-    Pick<AttemptFacts, 'isWidened'> {
+/** What the caller knows besides its measurements. `withOldVersion` adds further facts of the table. */
+export interface AnalysisContext extends Partial<AnalysisFacts>, Pick<AttemptFacts, 'isWidened'> {
+  readonly isHotfix: boolean
+  readonly isRollback: boolean
   /** The release has a release command, which may have changed a database that both versions use. */
   readonly hasReleaseCommand: boolean
   readonly canRollBack: boolean
@@ -48,6 +41,12 @@ export interface AnalysisContext
   readonly members?: () => Members
 }
 
+/** What a decision depends on besides the measurements. Each window of a check has both. */
+export interface Conditions {
+  readonly settings: AnalysisSettings
+  readonly context: AnalysisContext
+}
+
 /** What the table of blame calls a finding. That depends on the check for a finding in output. */
 export function blameKindOf({ kind }: Finding): BlameSignal {
   if (kind === 'output') return 'error-lines'
@@ -55,71 +54,53 @@ export function blameKindOf({ kind }: Finding): BlameSignal {
 }
 
 export function blameSignalOf({ finding, outputs: [output] }: Analysis): BlameSignal {
-  if (finding?.kind === 'output' && output !== undefined) return outputSignals[output.kind]
+  if (finding?.kind === 'output' && output !== undefined) return outputKinds[output.kind].signal
   return finding === null ? 'requests' : blameKindOf(finding)
 }
 
-/** Where a check has made its finding. */
-export type Sighting =
-  | ({ readonly of: 'new-version' } & Pick<AnalysisFacts, 'symptom'>)
-  /** On the new version, which the node has kept since the finding. */
-  | ({ readonly of: 'kept-version' } & Pick<AnalysisFacts, 'symptom'>)
-  /** On the new version, while a replaced worker still runs. */
-  | { readonly of: 'beside-old-worker' }
-  /** On the new version, and on other nodes that still run the old version. */
-  | { readonly of: 'old-nodes-too' }
-  /** In a follower's declared readings, which it cannot compare with those of members. */
-  | { readonly of: 'follower' }
-
-/** The row of the table of blame that decides about a finding. */
+/** The row that decides about a finding. By default the finding is new, and was made on the new version. */
 export function blameFor(
   signal: BlameSignal,
-  seen: Sighting,
-  context: AnalysisContext
+  context: AnalysisContext,
+  seen: Partial<AnalysisFacts> = {}
 ): AnalysisRow {
-  const untested = context.canRollBack && seen.of !== 'kept-version' ? 'untested' : 'untestable'
   return findRow<Partial<AnalysisFacts>, AnalysisRow>(analysisRows, {
     ...context,
     signal,
-    oldVersion: seen.of === 'old-nodes-too' ? 'fails' : untested,
-    symptom: 'symptom' in seen ? seen.symptom : 'present',
-    isUnconfirmedOnFollower: seen.of === 'follower' && context.isCompleted,
-    hasOldWorker: seen.of === 'beside-old-worker',
-    isWaived: context.accepted.includes(signal)
+    oldVersion: context.canRollBack ? 'untested' : 'untestable',
+    symptom: 'present',
+    isWaived: context.accepted.includes(signal),
+    ...seen
   })
 }
 
 /** A cache, since a simulation repeats the same lookup in every window. */
-const knownActions = memoize(
-  (_context: AnalysisContext) => new Map<BlameSignal, AnalysisRow['action']>()
-)
+const knownRows = memoize((_context: AnalysisContext) => new Map<BlameSignal, AnalysisRow>())
 
-/** What the node would do about a lasting finding of this kind. */
-export function lastingAction(
-  signal: BlameSignal,
-  context: AnalysisContext
-): AnalysisRow['action'] {
-  const known = knownActions(context)
-  const action =
-    known.get(signal) ?? blameFor(signal, { of: 'new-version', symptom: 'lasting' }, context).action
-  known.set(signal, action)
-  return action
+/** The row that would decide about a lasting finding of this kind. */
+export function lastingRow(signal: BlameSignal, context: AnalysisContext): AnalysisRow {
+  return cached(knownRows(context), signal, () => blameFor(signal, context, { symptom: 'lasting' }))
 }
 
 /** Whether a finding of this kind would have no effect, so that its check can end. */
 export function isIgnored(signal: BlameSignal, context: AnalysisContext): boolean {
-  return lastingAction(signal, context) === 'continue'
+  return lastingRow(signal, context).action === 'continue'
+}
+
+/** Whether a check that only blocks is still needed: its finding would count, and the rollout is open. */
+export function mayBlock(signal: BlameSignal, context: AnalysisContext): boolean {
+  return !context.isWidened && lastingRow(signal, context).action === 'ask'
 }
 
 /** Whether the node rolls back now, to test the old version. */
 export function goesBack(analysis: Analysis, context: AnalysisContext): boolean {
   if (analysis.state !== 'regressed' || analysis.question !== null) return false
-  return lastingAction(blameSignalOf(analysis), context) === 'test-previous'
+  return lastingRow(blameSignalOf(analysis), context).action === 'test-previous'
 }
 
 export function waitsForOldWorker(
   signal: BlameSignal,
   { hasOldWorkers, context }: { readonly hasOldWorkers: boolean; readonly context: AnalysisContext }
 ): boolean {
-  return hasOldWorkers && blameFor(signal, { of: 'beside-old-worker' }, context).action === 'wait'
+  return hasOldWorkers && blameFor(signal, context, { hasOldWorker: true }).action === 'wait'
 }

@@ -19,7 +19,8 @@ import {
   type Analysis,
   type CheckStates,
   type EarlierRegression,
-  type Precedent
+  type Precedent,
+  unmeasured
 } from './analysis.ts'
 import { afterRollback, awaitsOldVersion, followOutage, hasNewBaseline } from './attribution.ts'
 import {
@@ -28,9 +29,17 @@ import {
   surveyOf,
   withLaterRoutesBroken,
   withoutLaterRoutes,
-  withPresent
+  withPresent,
+  recordBlock
 } from './baseline.ts'
-import { blameFor, blameSignalOf, isIgnored, lastingAction, type AnalysisContext } from './blame.ts'
+import {
+  blameFor,
+  blameSignalOf,
+  isIgnored,
+  lastingRow,
+  type AnalysisContext,
+  type Conditions
+} from './blame.ts'
 import type { AttemptStart, CheckWindow } from './checks/check.ts'
 import type { Declaration, PeerAnswers } from './checks/declared/checks.ts'
 import { noMovements, withMovements, type Movements } from './checks/declared/usual-progress.ts'
@@ -43,7 +52,7 @@ import {
   observeChecks,
   regressionsOf
 } from './checks/list.ts'
-import { recordActivities, type Activities } from './checks/processes/idle-workers.ts'
+import { type Activities, activityBlockMs, addActivities } from './checks/processes/idle-workers.ts'
 import { isOnNewRoutes, withoutPaths } from './checks/requests/failure-scopes.ts'
 import { compareWithBaseline } from './checks/requests/measuring.ts'
 import { isVerificationDue, withVerifyResult, type VerifyResult } from './checks/verify.ts'
@@ -52,40 +61,38 @@ import {
   earlierFaultsOf,
   hasKeptBaseline,
   provenBaseline,
-  type Histories,
-  type KeptBaseline
+  type Measurements,
+  type PlannedUpgrade,
+  type Versions
 } from './kept-baseline.ts'
 import { replacedVersion, wasWorse, withOldVersion, withRequests } from './replaced-version.ts'
 import { emptySample, userOutcomes, type Sample } from './sample.ts'
 import { isConfirmedElsewhere, noMembers } from './turns.ts'
-import { recordUsage, type Usage } from './usage.ts'
+import { type Usage, addUsage, noUsage } from './usage.ts'
 import { withCoverage } from './view.ts'
 
 /** Opens, ages or closes the question to the signers about a regression. Call it after each update. */
 function followQuestion(
   before: Analysis,
   analysis: Analysis,
-  {
-    durationMs,
-    context: known
-  }: { readonly durationMs: number; readonly context: AnalysisContext },
-  settings: AnalysisSettings
+  window: Conditions & { readonly durationMs: number }
 ): Analysis {
+  const { durationMs, settings } = window
   const asked = before.state === 'regressed' ? before.question : null
   // A finding against a rollback is listed in any case, and has no answer.
-  if (analysis.state !== 'regressed' || known.isRollback)
+  if (analysis.state !== 'regressed' || window.context.isRollback)
     return asked === null ? analysis : { ...analysis, question: null }
-  const context = withOldVersion(known, analysis, settings)
+  const context = withOldVersion(analysis, window)
   const signal = blameSignalOf(analysis)
   const ageMs = asked === null ? 0 : asked.ageMs + durationMs
   const hasReturned = analysis.confirmations > 0 && signal === 'new-paths'
   const symptom = hasReturned && ageMs < settings.periodMs ? 'returned' : 'lasting'
-  const seen = { of: 'new-version', symptom } as const
-  const { name, action } = blameFor(signal, seen, context)
+
+  const { name, action } = blameFor(signal, context, { symptom })
   if (action !== 'ask') return asked ? { ...analysis, decidedBy: name, question: null } : analysis
   if (context.isAnswered === true)
-    return accept(analysis, blameFor(signal, seen, { ...context, accepted: [signal] }).name)
-  const limitMs = lastingAction(signal, context) === 'ask' ? null : settings.periodMs
+    return accept(analysis, blameFor(signal, context, { isWaived: true }).name)
+  const limitMs = lastingRow(signal, context).action === 'ask' ? null : settings.periodMs
   const text = `${describeFinding(analysis)}, ${reasonOf(analysis, context)}`
   return { ...analysis, decidedBy: name, question: { text, isGuess: true, ageMs, limitMs } }
 }
@@ -111,10 +118,7 @@ function accept(analysis: Analysis, decidedBy: string): Analysis {
   return { ...enter(endChecks(analysis), 'passed'), ...ended, decidedBy }
 }
 
-export interface Upgrade {
-  readonly release: string
-  /** Empty for a first install, which is only verified. */
-  readonly previous: string
+export interface Upgrade extends Versions {
   /** Differs between two upgrades to the same release. */
   readonly id: number
 }
@@ -124,11 +128,7 @@ export interface Attempt extends Upgrade {
 }
 
 /** All that a node keeps for its analyses. */
-export interface Canary extends Histories {
-  /** Absent until a later release than the running one has begun. */
-  readonly kept?: KeptBaseline
-  /** While later versions are unproven: the copy of the last proven one. */
-  readonly proven?: KeptBaseline | undefined
+export interface Canary extends Measurements {
   /** Absent until the app has offered a reading. */
   readonly movements?: Movements
   readonly attempt: Attempt | null
@@ -143,7 +143,7 @@ export const emptyCanary: Canary = { history: [], usage: [], activities: [], att
 export interface Installation extends Partial<Pick<ScheduledJobs, 'workingJobs'>> {
   readonly running: string | null
   /** The upgrade that installed the running version, if there was one and its plan is known. */
-  readonly upgrade: (Upgrade & { readonly settings: AnalysisSettings }) | null
+  readonly upgrade: (Upgrade & PlannedUpgrade) | null
   /** Whether the running release has a `verify` command, and the caller will run it. */
   readonly verifies?: boolean
   /** What its `ota.json` wants checked, under any plan. */
@@ -176,12 +176,14 @@ type JudgedWindow = TrafficWindow & { readonly context: AnalysisContext }
 /** Adds a window to the baselines. */
 export function recordWindow(canary: Canary, window: TrafficWindow, nowMs: number): Canary {
   let { history, usage, activities } = canary
-  for (const [release, sample] of window.samples) {
+  for (const [release, sample] of window.samples)
     history = recordSample(history, release, sample, nowMs)
+  for (const [release, used] of window.usage ?? [])
+    usage = recordBlock(usage, { release, fromMs: nowMs }, (sum) => addUsage(sum ?? noUsage, used))
+  for (const [release, done] of window.activities ?? []) {
+    const add = (sums: Activities | null): Activities => addActivities(sums, done)
+    activities = recordBlock(activities, { release, fromMs: nowMs }, add, activityBlockMs)
   }
-  for (const [release, used] of window.usage ?? []) usage = recordUsage(usage, release, used, nowMs)
-  for (const [release, done] of window.activities ?? [])
-    activities = recordActivities(activities, release, done, nowMs)
   return history === canary.history && usage === canary.usage && activities === canary.activities
     ? canary
     : withMovements({ ...canary, history, usage, activities }, window.samples, nowMs)
@@ -308,14 +310,12 @@ export function observeTraffic(
     sample === undefined || attempt.analysis.replaced === undefined
       ? attempt
       : { ...attempt, analysis: withRequests(attempt.analysis, sample, settings) }
-  const context = withOldVersion(window.context, counted.analysis, settings)
-  const checked = runChecks(
-    counted,
-    { ...window, context },
-    withoutIgnoredSignals(settings, context)
-  )
-  const followed = followOutage(checked, settings, context)
-  const analysis = followQuestion(attempt.analysis, followed, window, settings)
+  const given = { ...window, settings }
+  const context = withOldVersion(counted.analysis, given)
+  const narrowed = withoutIgnoredSignals({ settings, context })
+  const checked = runChecks(counted, { ...window, context }, narrowed)
+  const followed = followOutage(checked, { settings, context })
+  const analysis = followQuestion(attempt.analysis, followed, given)
   return analysis === attempt.analysis ? attempt : { ...attempt, analysis }
 }
 
@@ -324,19 +324,14 @@ const narrowedSettings = memoize(
   (_settings: AnalysisSettings) => new Map<string, AnalysisSettings>()
 )
 
-function withoutIgnoredSignals(
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): AnalysisSettings {
+function withoutIgnoredSignals({ settings, context }: Conditions): AnalysisSettings {
   const ignoredKinds = (['refusals', 'latency', 'new-paths'] as const).filter((kind) =>
     isIgnored(kind, context)
   )
   if (ignoredKinds.length === 0) return settings
   return cached(narrowedSettings(settings), ignoredKinds.join(), () => ({
     ...settings,
-    ignoredKinds,
-    // A route that the old files lack can answer with 500 as well as with 404.
-    ignoresNewRoutes: ignoredKinds.includes('refusals')
+    ignoredKinds
   }))
 }
 
@@ -362,11 +357,12 @@ function runChecks(attempt: Attempt, traffic: JudgedWindow, settings: AnalysisSe
     hasOldWorkers: traffic.hasOldWorkers === true,
     answers: traffic.answers,
     isConfirmed: () => isConfirmedElsewhere(analysis, traffic.context.members?.() ?? noMembers),
-    context: traffic.context
+    context: traffic.context,
+    settings
   }
   return analysis.finding === null
-    ? observeChecks({ ...analysis, ageMs: analysis.ageMs + window.durationMs }, window, settings)
-    : regressionsOf(analysis).follow(analysis, window, settings)
+    ? observeChecks({ ...analysis, ageMs: analysis.ageMs + window.durationMs }, window)
+    : regressionsOf(analysis).follow(analysis, window)
 }
 
 /** Takes the result of the run that `isVerificationDue` asked for, against `observedRelease`. */
@@ -377,9 +373,9 @@ export function observeVerification(
   context: AnalysisContext
 ): Attempt {
   if (!isVerificationDue(attempt.analysis)) return attempt
-  const verified = withVerifyResult(attempt, result, settings, context)
-  const window = { durationMs: 0, context }
-  return { ...attempt, analysis: followQuestion(attempt.analysis, verified, window, settings) }
+  const window = { durationMs: 0, settings, context }
+  const verified = withVerifyResult(attempt, result, window)
+  return { ...attempt, analysis: followQuestion(attempt.analysis, verified, window) }
 }
 
 /**
@@ -426,29 +422,18 @@ export function beginAnalysis(
   // A node that accepted the release and then followed a halt has no regression to retry.
   const isContinued = previous !== null && previous.state !== 'failed' && !hasPassed(previous)
   const analysis: Analysis = {
-    state: 'measuring',
+    ...unmeasured,
     method: 'split',
     ...nextAttempt(isContinued ? previous : noAttempts),
     confirmations: retried?.confirmations ?? 0,
     isFirstStage,
     isFirstNode,
-    elapsedMs: 0,
     ageMs: 0,
-    waitedMs: null,
-    warmedUpMs: null,
     lastingFinding: retried !== null && retried.confirmations > 0 ? retried.lastingFinding : null,
     repeats: retried && regressionOf(retried),
     earlierFaults: retried?.earlierFaults ?? start.earlierFaults ?? [],
-    watchMs: 0,
-    windows: 0,
     baseline: retried?.baseline ?? baseline,
     ...(start.replaced && { replaced: start.replaced }),
-    control: emptySample,
-    canary: emptySample,
-    recent: emptySample,
-    evidence: new Map(),
-    finding: null,
-    route: null,
     question: null,
     wasUnanswered: retried !== null && retried.confirmations > 0 && retried.wasUnanswered,
     coverage: noCoverage,

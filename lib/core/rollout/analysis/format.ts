@@ -6,7 +6,7 @@ import type { History, HistoryBlock } from './baseline.ts'
 import type { Attempt, Canary } from './driver.ts'
 import { sampleFormat } from './sample.ts'
 import { usageFormat } from './usage.ts'
-import { checkFormats } from './checks/list.ts'
+import { checks } from './checks/list.ts'
 import { movementFormat } from './checks/declared/usual-progress.ts'
 
 function history<T>(format: json.Format<T>): json.Format<History<T>> {
@@ -32,7 +32,7 @@ const keptBaseline = json.struct({
 export const analysisFormat = json.merged<Analysis>([
   // The types differ only in that an absent field may also be undefined.
   { ...sharedFormat, toJson: (analysis) => sharedFormat.toJson(analysis as never) },
-  ...checkFormats
+  ...checks.flatMap(({ format }) => format ?? [])
 ])
 
 /** The daemon and the updater store the attempt and its id under different names. */

@@ -35,13 +35,18 @@ export interface Histories {
 
 export interface Versions {
   readonly release: string
+  /** Empty for a first install, which is only verified. */
   readonly previous: string
 }
 
 /** The histories of `previous` when `release` began. */
 export type KeptBaseline = Histories & Versions
 
-interface Measurements extends Histories {
+/** An upgrade, with the settings of its analysis. */
+export type PlannedUpgrade = Versions & { readonly settings: AnalysisSettings }
+
+export interface Measurements extends Histories {
+  /** Absent until a later release than the running one has begun. */
   readonly kept?: KeptBaseline
   /** While later versions are unproven: the copy of the last proven one. */
   readonly proven?: KeptBaseline | undefined
@@ -118,7 +123,7 @@ export function withProof<T extends Measurements>(
 /** The copy that takes the place of an unproven predecessor, unless only that has been measured. */
 export function provenBaseline(
   { proven, history }: Measurements,
-  { previous, settings }: Versions & { readonly settings: AnalysisSettings }
+  { previous, settings }: PlannedUpgrade
 ): KeptBaseline | null {
   if (proven === undefined || proven.previous === previous) return null
   const isShort =
@@ -134,7 +139,7 @@ export function provenBaseline(
  */
 export function comparedHistories(
   record: Measurements,
-  upgrade: Versions & { readonly settings: AnalysisSettings },
+  upgrade: PlannedUpgrade,
   { isFirstNode, isFirstStage }: Precedent
 ): Histories {
   const { kept } = record

@@ -18,7 +18,8 @@ import {
   routeMsOf,
   sumRoutes,
   tallyOf,
-  type Sample
+  type Sample,
+  tallyOfRoutes
 } from './sample.ts'
 import { isBeyondLimit } from './sequential-test.ts'
 import { regressedSignal } from './checks/requests/signals.ts'
@@ -32,7 +33,7 @@ import {
   type FailureCount
 } from './usual.ts'
 import { allRoutes, isOnNewRoutes } from './checks/requests/failure-scopes.ts'
-import type { AnalysisContext } from './blame.ts'
+import type { AnalysisContext, Conditions } from './blame.ts'
 import type { Usage } from './usage.ts'
 
 /** Keeping the release is the safer mistake, so a small difference makes the old version the worse one. */
@@ -85,10 +86,6 @@ function hasIncident(history: History, previous: string, before: Sample): boolea
   return [failing, ...failing.map((name) => [name])].some((names) =>
     exceedsVariation(tallyOfRoutes(present, names), tallyOfRoutes(usual, names))
   )
-}
-
-function tallyOfRoutes(sample: Sample, names: readonly string[]): FailureCount {
-  return names.reduce((sum, name) => addTallies(sum, tallyOf(sample, name)), noTally)
 }
 
 function exceedsVariation({ failed, requests }: FailureCount, usual: FailureCount): boolean {
@@ -173,9 +170,8 @@ function isOldVersionNoBetter(analysis: Analysis, settings: AnalysisSettings): b
 
 /** The context in which the table of blame is asked about this analysis. */
 export function withOldVersion(
-  context: AnalysisContext,
   analysis: Analysis,
-  settings: AnalysisSettings
+  { settings, context }: Conditions
 ): AnalysisContext {
   const urgency = analysis.gross?.found?.urgency ?? null
   const mayBeUsual = urgency !== null && urgency < 1 && analysis.baseline.requests < minRequests

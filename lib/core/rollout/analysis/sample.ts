@@ -17,6 +17,7 @@ import {
 } from '../../records/measurement.ts'
 import { minRequests } from '../plan/analysis-settings.ts'
 import { addTallies, noTally, type FailureCount } from './usual.ts'
+import { cached } from '../../base/memoize.ts'
 
 export type Histogram = readonly number[]
 
@@ -98,11 +99,8 @@ const shortHistogram = json.converted(
     ...counts
   ],
   (counts) => {
-    const zeros = Math.max(
-      0,
-      counts.findIndex((count) => count > 0)
-    )
-    return [zeros, ...counts.slice(zeros)]
+    const zeros = counts.findIndex((count) => count > 0)
+    return zeros < 0 ? [0, ...counts] : [zeros, ...counts.slice(zeros)]
   }
 )
 
@@ -284,7 +282,7 @@ export function sampleBetween(
   const latency = histogramBetween(before?.http?.latency ?? [], after.http?.latency ?? [])
   if (after.routes === undefined) return { ...emptySample, metrics }
   const routes = routesBetween(before?.routes ?? {}, after.routes)
-  const all = [...routes.values()].reduce(addRouteCounts, emptyRoute)
+  const all = sumRoutes(routes.values())
   const totals = { requests: Math.max(requestsOf(all), all.failures), errors: all.failures }
   return { ...totals, latency: after.http ? latency : all.latency, metrics, routes, durationMs }
 }
@@ -335,13 +333,8 @@ const maxCachedNames = 4_096
 
 /** Whether a route's requests come from users, and not from monitoring or scanners. */
 export function isUserRoute(name: string): boolean {
-  let isProbe = probes.get(name)
-  if (isProbe === undefined) {
-    if (probes.size >= maxCachedNames) probes.clear()
-    isProbe = name === unmatchedRoute || probePath.test(name)
-    probes.set(name, isProbe)
-  }
-  return !isProbe
+  if (probes.size >= maxCachedNames) probes.clear()
+  return !cached(probes, name, () => name === unmatchedRoute || probePath.test(name))
 }
 
 /**
@@ -357,9 +350,7 @@ export function hasWorked(route: RouteCounts): boolean {
 }
 
 export function sumRoutes(routes: Iterable<RouteCounts>): RouteCounts {
-  let sum = emptyRoute
-  for (const route of routes) sum = addRouteCounts(sum, route)
-  return sum
+  return [...routes].reduce(addRouteCounts, emptyRoute)
 }
 
 /** The requests of users that succeeded and that did not. */
@@ -402,12 +393,13 @@ export function tallyOf(sample: Sample, name: string): FailureCount {
   return { failed: lostOf(route), requests }
 }
 
+export function tallyOfRoutes(sample: Sample, names: readonly string[]): FailureCount {
+  return names.reduce((sum, name) => addTallies(sum, tallyOf(sample, name)), noTally)
+}
+
 /** The same for all routes of users together. */
 export function userTally(sample: Sample): FailureCount {
-  let sum = noTally
-  for (const name of sample.routes.keys())
-    if (isUserRoute(name)) sum = addTallies(sum, tallyOf(sample, name))
-  return sum
+  return tallyOfRoutes(sample, [...sample.routes.keys()].filter(isUserRoute))
 }
 
 /** Whether a version had traffic and served almost none of it, so that it is no baseline. */
@@ -415,8 +407,4 @@ export function wasBroken(sample: Sample): boolean {
   const { good, bad } = userOutcomes(sample)
   const unserved = bad + (sample.routes.get(unmatchedRoute)?.refusals ?? 0)
   return good < minRequests && unserved >= minRequests && unserved > good
-}
-
-export function hasRoutes({ routes }: Sample): boolean {
-  return requestsOf(sumRoutes(routes.values())) > 0
 }

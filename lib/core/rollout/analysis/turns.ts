@@ -76,10 +76,9 @@ export function stepOf(
   settings: AnalysisSettings,
   isRetryDue: boolean
 ): Step | null {
-  const isWorse = hasWorseReading(analysis) && analysis.state !== 'inconclusive'
+  const isWorse = hasWorseReading(analysis) && !['inconclusive', 'failed'].includes(analysis.state)
   const step = stepInTest(analysis, settings, isRetryDue)
-  if (!isWorse || analysis.state === 'failed') return step
-  return step === null || step === 'failing' || step === 'passed' ? 'worse' : step
+  return isWorse && [null, 'failing', 'passed'].includes(step) ? 'worse' : step
 }
 
 /** Also counts a reading that may only be warming up, so that the rollout does not widen meanwhile. */

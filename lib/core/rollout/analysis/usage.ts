@@ -2,10 +2,9 @@
 import type { AppMeasurement, OutputCounts } from '../../records/measurement.ts'
 import * as json from '../../records/json-format.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
-import { recordBlock, type History } from './baseline.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 
-export const usageFormat = json.struct({
+const fields = {
   durationMs: json.number,
   requests: json.count,
   cpuMs: json.number,
@@ -19,27 +18,20 @@ export const usageFormat = json.struct({
   /** The exceptions with a stack trace that the `start` process printed. */
   stackTraces: json.withDefault(json.count, 0),
   droppedStreams: json.withDefault(json.count, 0),
-  /** The highest readings. */
+
   openStreams: json.withDefault(json.count, 0),
   memoryBytes: json.number
-})
+}
+
+/** Of these, a longer time has the highest reading. The other fields are added up. */
+const levels: readonly (keyof Usage)[] = ['openStreams', 'memoryBytes']
+
+export const usageFormat = json.struct(fields)
 
 /** What one version used during some time. */
 export type Usage = json.Infer<typeof usageFormat>
 
-export const noUsage: Usage = {
-  durationMs: 0,
-  requests: 0,
-  cpuMs: 0,
-  errorLines: 0,
-  processErrorLines: 0,
-  wordLines: 0,
-  processWordLines: 0,
-  stackTraces: 0,
-  droppedStreams: 0,
-  openStreams: 0,
-  memoryBytes: 0
-}
+export const noUsage: Usage = mapFields(fields, () => 0)
 
 type UsageCounters = Pick<
   AppMeasurement,
@@ -82,29 +74,22 @@ function errorsBetween(
   return { errors, words: Math.max(0, errors - definite), stackTraces: increase('stackTraces') }
 }
 
-export function addUsage(a: Usage, b: Usage): Usage {
-  return {
-    durationMs: a.durationMs + b.durationMs,
-    requests: a.requests + b.requests,
-    cpuMs: a.cpuMs + b.cpuMs,
-    errorLines: a.errorLines === null || b.errorLines === null ? null : a.errorLines + b.errorLines,
-    processErrorLines: a.processErrorLines + b.processErrorLines,
-    wordLines: a.wordLines + b.wordLines,
-    processWordLines: a.processWordLines + b.processWordLines,
-    stackTraces: a.stackTraces + b.stackTraces,
-    droppedStreams: a.droppedStreams + b.droppedStreams,
-    openStreams: Math.max(a.openStreams, b.openStreams),
-    memoryBytes: Math.max(a.memoryBytes, b.memoryBytes)
-  }
+/** A number for each field of a format. */
+export function mapFields<K extends string>(
+  shape: Record<K, unknown>,
+  valueOf: (key: K) => number
+): Record<K, number> {
+  const values = {} as Record<K, number>
+  for (const key in shape) values[key] = valueOf(key)
+  return values
 }
 
-export function recordUsage(
-  history: History<Usage>,
-  release: string,
-  usage: Usage,
-  nowMs: number
-): History<Usage> {
-  return recordBlock(history, { release, fromMs: nowMs }, (sum) => addUsage(sum ?? noUsage, usage))
+export function addUsage(a: Usage, b: Usage): Usage {
+  const sum = mapFields(fields, (key) => {
+    const [one, other] = [a[key] ?? 0, b[key] ?? 0]
+    return levels.includes(key) ? Math.max(one, other) : one + other
+  })
+  return a.errorLines === null || b.errorLines === null ? { ...sum, errorLines: null } : sum
 }
 
 /** Requests a second, and never zero. */
@@ -135,6 +120,14 @@ export function describeErrorRise(oldRate: number, newRate: number, what = 'erro
 export function figure(value: number): number {
   if (Math.abs(value) >= 100) return Math.round(value)
   return Number(value.toPrecision(Math.abs(value) < 10 ? 2 : 3))
+}
+
+/** Timers are not exact, so a window that is a little short completes a comparison too. */
+export function isComparisonDue(
+  counted: { readonly durationMs: number },
+  lengthMs: number
+): boolean {
+  return counted.durationMs >= 0.9 * lengthMs
 }
 
 /** Whether a version was observed for long enough to be compared with. */

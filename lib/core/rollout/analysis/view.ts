@@ -207,24 +207,19 @@ export function ratesOf(sample: Sample): VersionRates {
   }
 }
 
-const named = (name: string, values: readonly (number | null)[], unit = ''): readonly string[] =>
-  describeChange(values, unit).map((text) => `${name} ${text}`)
-
 function comparisons(before: VersionRates, after: VersionRates): readonly string[] {
+  const named = (name: string, unit: string, pick: (rates: VersionRates) => number | null) =>
+    describeChange([before, after].map(pick), unit).map((text) => `${name} ${text}`)
   const parts = [
-    ...named('errors', [percent(before.errorRate), percent(after.errorRate)], '%'),
-    ...named('p50', [before.p50Ms, after.p50Ms], 'ms'),
-    ...named('p95', [before.p95Ms, after.p95Ms], 'ms'),
-    ...Object.entries(after.metrics).flatMap(([name, mean]) =>
-      named(name, [before.metrics[name] ?? null, mean])
+    ...named('errors', '%', ({ errorRate }) => errorRate && 100 * errorRate),
+    ...named('p50', 'ms', ({ p50Ms }) => p50Ms),
+    ...named('p95', 'ms', ({ p95Ms }) => p95Ms),
+    ...Object.keys(after.metrics).flatMap((name) =>
+      named(name, '', (one) => one.metrics[name] ?? null)
     )
   ]
   const size = after.requests === 0 ? '' : ` (${after.requests} requests)`
   return parts.length === 0 ? [] : [`${parts.join(', ')}${size}`]
-}
-
-function percent(share: number | null): number | null {
-  return share === null ? null : 100 * share
 }
 
 /** The lines behind the regression or the block, if those are about output. */

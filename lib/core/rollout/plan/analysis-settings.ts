@@ -45,8 +45,6 @@ export interface AnalysisSettings extends AnalysisTerms {
   readonly metrics: readonly (MetricSpec & { readonly isOptional?: boolean })[]
   /** The kinds of request signals that are not tested, because a finding would not count. */
   readonly ignoredKinds?: readonly string[]
-  /** Whether requests for routes that the baseline lacks are left out. */
-  readonly ignoresNewRoutes?: boolean
   /** The permitted probability of a false alarm in one attempt. */
   readonly alpha: number
   /** How long a version is measured, normally and while it looks worse without proof. */

@@ -48,7 +48,7 @@ export async function followContact(
   }
   const isRunning = executor.state.pointer?.release === release
   if (!isRunning && before.finding === null) return attempt
-  const analysis = followCutOff(before, seen, settings, await window.context())
+  const analysis = followCutOff(before, { ...seen, settings, context: await window.context() })
   if (needsContact(analysis)) gossip.reconnect?.()
   return analysis === before ? attempt : { ...attempt, analysis }
 }

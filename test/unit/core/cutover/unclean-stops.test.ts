@@ -1,7 +1,6 @@
 /** A trial counts only served time, and a machine that keeps going down tests the old version. */
 import test from 'brittle'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { machineRows } from '../../../../lib/core/blame/machine-rows.ts'
 import { uncleanStopsView } from '../../../../lib/core/cutover/edges/unclean-stops.ts'
 import { isQuarantined } from '../../../../lib/core/cutover/quarantine.ts'
 import type { HandoverPlan } from '../../../../lib/core/cutover/state.ts'
@@ -22,6 +21,7 @@ import {
   outcome
 } from '../../../support/core/cutover/situations.ts'
 import { seedFor } from '../../../support/publisher/simulation.ts'
+import { machineRows } from '../../../../lib/core/blame/process-rows.ts'
 
 const trialMs = 11 * MINUTE
 const plans: readonly Partial<HandoverPlan>[] = [

@@ -6,7 +6,7 @@
 import type * as json from '../../../records/json-format.ts'
 import type { FindingKind } from '../../../records/status-reason.ts'
 import type { Analysis, AnalysisWindow } from '../analysis.ts'
-import type { AnalysisContext } from '../blame.ts'
+import type { Conditions } from '../blame.ts'
 import type { Declaration, OldVersion, PeerAnswers } from './declared/checks.ts'
 import type { Activities } from './processes/idle-workers.ts'
 import type { Finding } from '../finding.ts'
@@ -34,7 +34,7 @@ export interface AttemptStart {
 }
 
 /** One window of measurements. `durationMs` is the part of it that counts towards time limits. */
-export interface CheckWindow extends AnalysisWindow {
+export interface CheckWindow extends AnalysisWindow, Conditions {
   readonly wholeMs: number
   /** What the version that serves has done. */
   readonly sample: Sample
@@ -43,14 +43,9 @@ export interface CheckWindow extends AnalysisWindow {
   readonly jobRuns: readonly JobRun[]
   readonly hasOldWorkers: boolean
   readonly answers: PeerAnswers | undefined
-  readonly context: AnalysisContext
 }
 
-type WindowHandler = (
-  analysis: Analysis,
-  window: CheckWindow,
-  settings: AnalysisSettings
-) => Analysis
+type WindowHandler = (analysis: Analysis, window: CheckWindow) => Analysis
 
 /** For a check that can send the node back to the old version, by calling `regress`. */
 export interface Regressions {
@@ -76,7 +71,7 @@ export interface Check<State = unknown> {
   /** Takes each window of the new version, until a check has a finding. */
   readonly observe?: WindowHandler
   /** `observed` is the result of `observe`, and `judged` what the later checks have made of that. */
-  readonly review?: (observed: Analysis, ...judged: Parameters<WindowHandler>) => Analysis
+  readonly review?: (observed: Analysis, judged: Analysis, window: CheckWindow) => Analysis
   /** Why the check blocks the rollout, in words. */
   readonly hold?: (analysis: Analysis) => string | null
   /** What `status` adds while there is no finding. */

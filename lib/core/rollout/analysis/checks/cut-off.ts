@@ -5,10 +5,9 @@
  */
 import { MINUTE, SECOND } from '../../../base/units.ts'
 import { findRow, type FaultRow } from '../../../blame/blame.ts'
-import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { regress, type Analysis } from '../analysis.ts'
 import { awaitsOldVersion, judge } from '../attribution.ts'
-import type { AnalysisContext } from '../blame.ts'
+import type { Conditions } from '../blame.ts'
 import { compareWithBaseline } from './requests/measuring.ts'
 import type { Check } from './check.ts'
 import * as json from '../../../records/json-format.ts'
@@ -27,18 +26,16 @@ const cutOffFormat = json.struct({
 /** What is known about a loss of all peers. It lasts over the attempts of a release. */
 type CutOffCheck = json.Infer<typeof cutOffFormat>
 
-interface CutOffState {
-  /** Absent unless the node has lost all peers. */
-  readonly cutOff?: CutOffCheck | undefined
-}
+/** Absent unless the node has lost all peers. */
+const format = json.struct({ cutOff: json.optional(cutOffFormat) })
 
 declare module '../analysis.ts' {
-  interface CheckStates extends CutOffState {}
+  interface CheckStates extends json.Infer<typeof format> {}
 }
 
 /** Its windows are those of `followCutOff`, since it outlasts the other checks. */
-export const cutOffCheck: Check<CutOffState> = {
-  format: json.object<CutOffState>({ cutOff: ['cutOff', json.optional(cutOffFormat)] }),
+export const cutOffCheck: Check<json.Infer<typeof format>> = {
+  format,
   begin: ({ retried }) => (retried?.cutOff ? { cutOff: retried.cutOff } : {}),
   notes: ({ cutOff }) =>
     typeof cutOff?.lostMs === 'number'
@@ -68,7 +65,7 @@ export interface Contact {
 }
 
 export interface ContactWindow
-  extends Contact, Pick<CutOffFacts, 'hasMirror' | 'member' | 'isServing'> {
+  extends Contact, Conditions, Pick<CutOffFacts, 'hasMirror' | 'member' | 'isServing'> {
   readonly durationMs: number
   /** The time since the handover to the release began. */
   readonly ageMs: number
@@ -85,31 +82,22 @@ const noticeMs = MINUTE
 const untested: CutOffCheck = { oldVersion: 'untested', lostMs: null, ageMs: 0, proveMs: 0 }
 
 /** Call it for each window, also after the other checks have ended. */
-export function followCutOff(
-  analysis: Analysis,
-  window: ContactWindow,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
-  if (analysis.finding === null) return watchRelease(analysis, window, settings, context)
+export function followCutOff(analysis: Analysis, window: ContactWindow): Analysis {
+  const { settings, context } = window
+  if (analysis.finding === null) return watchRelease(analysis, window)
   if (!isCutOff(analysis)) return analysis
-  if (awaitsOldVersion(analysis)) return watchOldVersion(analysis, window, context)
+  if (awaitsOldVersion(analysis)) return watchOldVersion(analysis, window)
   const isMoot = analysis.state === 'regressed' && (window.isConnected || !context.canRollBack)
   return isMoot ? { ...compareWithBaseline(analysis, settings), cutOff: untested } : analysis
 }
 
-function watchRelease(
-  analysis: Analysis,
-  window: ContactWindow,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
+function watchRelease(analysis: Analysis, window: ContactWindow): Analysis {
   const { cutOff: before = untested, decidedBy } = analysis
-  const { isConnected, durationMs } = window
+  const { isConnected, durationMs, context } = window
   const proving = { ...before, lostMs: null, proveMs: Math.max(0, before.proveMs - durationMs) }
   // A daemon that has restarted knows nothing of the loss, so the stored time goes on.
   const goesOn = !isConnected && before.lostMs !== null
-  const lostMs = goesOn ? before.lostMs + durationMs : newLossMs(analysis, window, settings)
+  const lostMs = goesOn ? before.lostMs + durationMs : newLossMs(analysis, window)
   if (lostMs === null) {
     if (analysis.cutOff === undefined) return analysis
     const isOutdated = isConnected && cutOffRows.some(({ name }) => name === decidedBy)
@@ -131,22 +119,16 @@ function watchRelease(
 }
 
 /** The window's time without contact, if that was lost between the handover and the end of the watch. */
-function newLossMs(
-  { state, watchMs }: Analysis,
-  { lostForMs, ageMs, durationMs }: ContactWindow,
-  settings: AnalysisSettings
-): number | null {
+function newLossMs({ state, watchMs }: Analysis, window: ContactWindow): number | null {
+  const { lostForMs, ageMs, durationMs, settings } = window
   if (lostForMs === null || lostForMs > ageMs) return null
   const lostMs = Math.min(lostForMs, durationMs)
   const isYoung = ageMs - lostMs <= settings.periodMs + settings.watchMs
   return state === 'measuring' || watchMs > 0 || isYoung ? lostMs : null
 }
 
-function watchOldVersion(
-  before: Analysis,
-  { isConnected, durationMs }: ContactWindow,
-  context: AnalysisContext
-): Analysis {
+function watchOldVersion(before: Analysis, window: ContactWindow): Analysis {
+  const { isConnected, durationMs, context } = window
   const { cutOff: check = untested, confirmations } = before
   const elapsedMs = before.elapsedMs + durationMs
   const proveMs = isConnected ? check.proveMs - durationMs : exchangeMs

@@ -27,23 +27,16 @@ export const checks: readonly Check[] = [
   requestCheck
 ]
 
-export const checkFormats = checks.flatMap(({ format }) => format ?? [])
-
 export function beginChecks(start: AttemptStart, settings: AnalysisSettings): CheckStates {
   return Object.assign({}, ...checks.map(({ begin }) => begin?.(start, settings))) as CheckStates
 }
 
-export function observeChecks(
-  before: Analysis,
-  window: CheckWindow,
-  settings: AnalysisSettings,
-  index = 0
-): Analysis {
+export function observeChecks(before: Analysis, window: CheckWindow, index = 0): Analysis {
   const check = checks[index]
   if (check === undefined || before.finding !== null) return before
-  const observed = check.observe?.(before, window, settings) ?? before
-  const judged = observeChecks(observed, window, settings, index + 1)
-  return check.review?.(observed, judged, window, settings) ?? judged
+  const observed = check.observe?.(before, window) ?? before
+  const judged = observeChecks(observed, window, index + 1)
+  return check.review?.(observed, judged, window) ?? judged
 }
 
 export function endChecks(analysis: Analysis): Analysis {

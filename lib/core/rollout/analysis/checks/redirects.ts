@@ -4,7 +4,7 @@
  */
 import * as json from '../../../records/json-format.ts'
 import type { Analysis } from '../analysis.ts'
-import { lastingAction } from '../blame.ts'
+import { mayBlock } from '../blame.ts'
 import type { Check, CheckWindow } from './check.ts'
 import { emptyRoute, isUserRoute } from '../sample.ts'
 import { minRequests } from '../../plan/analysis-settings.ts'
@@ -39,8 +39,7 @@ export const redirectCheck: Check<json.Infer<typeof format>> = {
 function observeRedirects(analysis: Analysis, { sample, context }: CheckWindow): Analysis {
   const { redirects: before, baseline } = analysis
   if (before === null) return analysis
-  if (context.isWidened || lastingAction('redirects', context) !== 'ask')
-    return { ...analysis, redirects: null }
+  if (!mayBlock('redirects', context)) return { ...analysis, redirects: null }
   const hasAny = before.isMoved || before.recent.size > 0
   if (!hasAny && !sample.routes.values().some(({ redirects }) => redirects)) return analysis
   const recent = new Map(before.recent)

@@ -7,7 +7,7 @@ import { formatSize, MIB, MINUTE } from '../../../base/units.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import * as json from '../../../records/json-format.ts'
 import { awaitsVerification, isWatchOver, type Analysis } from '../analysis.ts'
-import { isIgnored, lastingAction, waitsForOldWorker } from '../blame.ts'
+import { isIgnored, lastingRow, waitsForOldWorker } from '../blame.ts'
 import {
   addUsage,
   describeErrorRise,
@@ -18,7 +18,8 @@ import {
   noUsage,
   peakRatio,
   usageFormat,
-  type Usage
+  type Usage,
+  isComparisonDue
 } from '../usage.ts'
 import type { Check, CheckWindow } from './check.ts'
 
@@ -50,10 +51,7 @@ declare module '../analysis.ts' {
 export const resourceCheck: Check<json.Infer<typeof format>> = {
   format,
   begin: ({ usage }, settings) => ({ resources: beginResourceCheck(usage, settings) }),
-  observe: (analysis, window, settings) =>
-    analysis.resources && window.usage
-      ? { ...analysis, resources: checkResources(analysis, window, settings) }
-      : analysis,
+  observe: checkResources,
   hold: ({ resources }) => resources?.hold ?? null,
   isWatching: ({ resources }) => resources !== null,
   // Without traffic, this check is all that precedes the node's report.
@@ -100,10 +98,8 @@ function observeUsage(
   if (before.ageMs < settings.minWarmUpMs) return { ...before, ageMs }
   const check = { ...before, ageMs, recent: addUsage(before.recent, usage) }
   const memory = memoryRise(check)
-  // Timers are not exact, so a window that is a little short completes a comparison too.
-  if (check.recent.durationMs < 0.9 * settings.watchWindowMs) {
+  if (!isComparisonDue(check.recent, settings.watchWindowMs))
     return { ...check, hold: check.hold ?? memory }
-  }
   const printed = errorOutputRise(check)
   const rise = printed ?? cpuRise(check)
   const hold = memory ?? (check.isRising ? rise : null)
@@ -147,24 +143,17 @@ function cpuRise(check: ResourceCheck): string | null {
 function errorOutputRise(check: ResourceCheck): string | null {
   const { baseline, recent, peakErrorLines } = check
   if (baseline.errorLines === null || recent.errorLines === null) return null
-  const [old, now] = [
-    baseline.errorLines / baseline.durationMs,
-    recent.errorLines / recent.durationMs
-  ]
-  const rates = { usualRate: old, peakRate: peakErrorLines }
+  const now = recent.errorLines / recent.durationMs
+  const rates = { usualRate: baseline.errorLines / baseline.durationMs, peakRate: peakErrorLines }
   if (now <= errorLineLimit(rates, recent.durationMs, loadRatio(check))) return null
-  return `error output rose ${describeErrorRise(old, now)}`
+  return `error output rose ${describeErrorRise(rates.usualRate, now)}`
 }
 
 /** Resources are compared for the period, for the watch, and for as long as they block. */
-function checkResources(
-  analysis: Analysis,
-  window: CheckWindow,
-  settings: AnalysisSettings
-): Analysis['resources'] {
-  const { usage, context } = window
-  if (analysis.resources === null || usage === undefined) return analysis.resources
-  const blocks = lastingAction('resources', context) === 'ask'
+function checkResources(analysis: Analysis, window: CheckWindow): Analysis {
+  const { usage, context, settings } = window
+  if (analysis.resources === null || usage === undefined) return analysis
+  const blocks = lastingRow('resources', context).action === 'ask'
   const counted = {
     ...usage,
     errorLines: countedErrorLines(usage, window),
@@ -174,7 +163,8 @@ function checkResources(
   }
   const resources = observeUsage(analysis.resources, counted, settings)
   const isCalm = resources.hold === null && !resources.isRising
-  return isCalm && isWatchOver(analysis, resources.ageMs, settings) ? null : resources
+  const isOver = isCalm && isWatchOver(analysis, resources.ageMs, settings)
+  return { ...analysis, resources: isOver ? null : resources }
 }
 
 function countedErrorLines(usage: Usage, window: CheckWindow): number | null {

@@ -1,7 +1,7 @@
 /** Blocks the rollout while a scheduled job that used to succeed keeps failing. Nothing waits for a run. */
 import * as json from '../../../records/json-format.ts'
 import type { Analysis } from '../analysis.ts'
-import { lastingAction } from '../blame.ts'
+import { mayBlock } from '../blame.ts'
 import type { Check, CheckWindow } from './check.ts'
 
 /** The jobs whose last run on the old version succeeded, with the release's latest run and its failures in a row. */
@@ -36,7 +36,7 @@ export const jobCheck: Check<json.Infer<typeof format>> = {
 
 function observeJobs(analysis: Analysis, { jobRuns, context }: CheckWindow): Analysis {
   if (analysis.jobs.length === 0) return analysis
-  if (context.isWidened || lastingAction('job', context) !== 'ask') return { ...analysis, jobs: [] }
+  if (!mayBlock('job', context)) return { ...analysis, jobs: [] }
   const jobs = analysis.jobs.map((job) => {
     const run = jobRuns.find(({ name, dueMs }) => name === job.name && dueMs !== job.dueMs)
     return run ? { ...job, dueMs: run.dueMs, failures: run.hasFailed ? job.failures + 1 : 0 } : job

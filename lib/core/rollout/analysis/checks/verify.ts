@@ -18,7 +18,7 @@ import {
 } from '../attribution.ts'
 import { compareWithBaseline } from './requests/measuring.ts'
 import { withOldVersion } from '../replaced-version.ts'
-import type { AnalysisContext } from '../blame.ts'
+import type { Conditions } from '../blame.ts'
 import type { Check, CheckWindow } from './check.ts'
 import type { AnalysisState } from '../types.ts'
 
@@ -121,60 +121,41 @@ function awaitNextRun(analysis: Analysis, { durationMs }: CheckWindow): Analysis
 
 /** Takes the result of the run that `isVerificationDue` asked for, against the version that serves. */
 export function withVerifyResult(
-  attempt: VerifiedAttempt,
+  { analysis, previous }: { readonly analysis: Analysis; readonly previous: string },
   result: VerifyResult,
-  settings: AnalysisSettings,
-  context: AnalysisContext
+  conditions: Conditions
 ): Analysis {
-  const { analysis } = attempt
   if (analysis.verification === null) return analysis
+  const { settings } = conditions
   const waitMs = verifyIntervalMs(analysis, settings)
-  const run = { ...result, last: { ...analysis.verification, waitMs } }
-  return awaitsOldVersion(analysis)
-    ? verifyOldVersion(analysis, run, settings, context)
-    : verifyNewVersion(attempt, run, settings, withOldVersion(context, analysis, settings))
+  const run = { ...result, ...conditions, last: { ...analysis.verification, waitMs } }
+  if (awaitsOldVersion(analysis)) return verifyOldVersion(analysis, run)
+  if (result.isSkipped) return compareWithBaseline({ ...analysis, verification: null }, settings)
+  const context = withOldVersion(analysis, conditions)
+  return verifyNewVersion(analysis, { ...run, context }, previous === '')
 }
 
-/** `previous` is empty for a first install. */
-type VerifiedAttempt = { readonly analysis: Analysis; readonly previous: string }
-type VerifyRun = VerifyResult & { readonly last: Verification }
+type VerifyRun = VerifyResult & Conditions & { readonly last: Verification }
 
-function verifyNewVersion(
-  { analysis: before, previous }: VerifiedAttempt,
-  { failure, isSkipped, last }: VerifyRun,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
-  if (isSkipped) return compareWithBaseline({ ...before, verification: null }, settings)
-  const hasCommandPassed = failure === null
-  const verification = { ...last, failure, result: hasCommandPassed ? 'passed' : 'failed' } as const
+function verifyNewVersion(before: Analysis, run: VerifyRun, isFirstInstall: boolean): Analysis {
+  const { failure, last, context } = run
+  const isPass = failure === null
+  const verification = { ...last, failure, result: isPass ? 'passed' : 'failed' } as const
   const analysis = { ...before, verification }
-  const isFirstInstall = previous === ''
-  if (isFirstInstall && hasCommandPassed) return { ...enter(analysis, 'passed'), finding: null }
+  if (isFirstInstall && isPass) return { ...enter(analysis, 'passed'), finding: null }
   if (before.state === 'measuring')
-    return hasCommandPassed
-      ? analysis
-      : withFirstAnswer(regress(analysis, { kind: 'verify' }), context)
+    return isPass ? analysis : withFirstAnswer(regress(analysis, { kind: 'verify' }), context)
   // A first install is not part of a rollout, so it only waits for a pass.
   if (isFirstInstall) return analysis
-  return attributeWithoutRollback(
-    analysis,
-    hasCommandPassed ? 'recovered' : 'affected',
-    settings,
-    context
-  )
+  return attributeWithoutRollback(analysis, isPass ? 'recovered' : 'affected', run)
 }
 
-function verifyOldVersion(
-  before: Analysis,
-  { failure, hasOwnCommand, last }: VerifyRun,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
+function verifyOldVersion(before: Analysis, run: VerifyRun): Analysis {
+  const { failure, hasOwnCommand, last, settings, context } = run
   const isAmbiguous = failure !== null && !hasOwnCommand
   const analysis = { ...before, verification: { ...last, isAmbiguous } }
-  if (failure === null) return attribute(analysis, 'recovered', settings, context)
-  if (before.state === 'verifying') return attribute(analysis, 'affected', settings, context)
+  if (failure === null) return attribute(analysis, 'recovered', run)
+  if (before.state === 'verifying') return attribute(analysis, 'affected', run)
   const isLasting = before.elapsedMs >= verifyOutageMs(analysis, settings)
   const oldVersion = isAmbiguous ? 'unclear' : 'fails'
   return judge(analysis, { oldVersion, course: isLasting ? 'lasting' : 'present' }, context)

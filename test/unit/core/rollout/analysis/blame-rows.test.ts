@@ -122,10 +122,14 @@ function followerWithoutWork(): string {
   const settings = analysisSettings(readPolicyFile({}, { nodes: 4 }).policy)
   const old = { blocks: [work(50)], movements: noMovements, checks: null }
   const declared = beginDeclared(declarationOf(metric(), null, [])!, old, null, settings)
+  const context = { ...defaultContext, isCompleted: true }
   const window = { ...noAnswers, isFollower: true, durationMs: MINUTE, sample: work(0) }
   let analysis = beginAnalysis(null, emptySample, settings, { states: { declared } })
   for (let minute = 0; minute < 10; minute++)
-    analysis = checkDeclared(analysis, window, settings, { ...defaultContext, isCompleted: true })
+    analysis = checkDeclared(
+      { ...analysis, declared: analysis.declared! },
+      { ...window, settings, context }
+    )
   return analysis.state
 }
 

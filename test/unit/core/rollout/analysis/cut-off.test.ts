@@ -32,7 +32,11 @@ function run(before: Analysis, seconds: number, changes: Changes = {}): Analysis
   let analysis = before
   for (let ms = durationMs; ms <= seconds * SECOND; ms += durationMs) {
     const window = { ...facts, durationMs, lostForMs: ms, ageMs: MINUTE + ms, ...changes }
-    analysis = followCutOff(analysis, window, settings, { ...defaultContext, ...changes })
+    analysis = followCutOff(analysis, {
+      ...window,
+      settings,
+      context: { ...defaultContext, ...changes }
+    })
   }
   return analysis
 }

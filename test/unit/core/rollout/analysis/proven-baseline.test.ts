@@ -129,7 +129,7 @@ class Server {
       new: sampleOf(shop)
     }
     for (let left = 200; left > 0 && trialOutcome(analysis, settings) === 'pending'; left--)
-      analysis = observeWindow(analysis, window, settings, variablesContext)
+      analysis = observeWindow(analysis, { ...window, settings, context: variablesContext })
     return trialOutcome(analysis, settings)
   }
 }
@@ -222,7 +222,7 @@ test('an unproven version that fails as before shows an outage only if other nod
     const window = { durationMs: windowMs, old: sampleOf(shop), new: emptySample }
     let analysis = afterRollback(node.canary.attempt!.analysis, seen)
     for (let left = 30; left > 0 && analysis.state === 'verifying'; left--)
-      analysis = observeWindow(analysis, window, usualSettings, seen)
+      analysis = observeWindow(analysis, { ...window, settings: usualSettings, context: seen })
     return analysis.state
   }
   const [slightlyMore, farMore] = [

@@ -43,7 +43,7 @@ function serve(baseline: Routes, old: Routes, next: Routes, split = 25): Analysi
   const window = { durationMs: settings.windowMs, old: sampleOf(old), new: sampleOf(next) }
   let analysis = beginAnalysis(null, sampleOf(baseline, 360), settings)
   while (analysis.state === 'measuring' && analysis.method === 'split' && analysis.elapsedMs < HOUR)
-    analysis = observeWindow(analysis, window, settings, defaultContext)
+    analysis = observeWindow(analysis, { ...window, settings, context: defaultContext })
   return analysis
 }
 
@@ -125,7 +125,7 @@ test('a smaller share makes the first node take longer', (t) => {
     let analysis = beginAnalysis(null, sampleOf(home(100), 360), settings)
     let windows = 0
     for (; analysis.state === 'measuring'; windows++)
-      analysis = observeWindow(analysis, window, settings, defaultContext)
+      analysis = observeWindow(analysis, { ...window, settings, context: defaultContext })
     return Math.ceil(windows / 6)
   })
   t.alike(minutes, [7, 8, 11, 15])

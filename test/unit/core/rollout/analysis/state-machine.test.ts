@@ -58,12 +58,8 @@ function start(baseline = http(30_000, 300), plan: object = {}) {
   const serve = (canary: Sample, old = emptySample, windows = 1_000) => {
     let next = analysis
     for (let i = 0; i < windows && next.state === analysis.state; i++) {
-      next = observeWindow(
-        next,
-        { durationMs: settings.windowMs, old, new: canary },
-        settings,
-        defaultContext
-      )
+      const window = { durationMs: settings.windowMs, old, new: canary }
+      next = observeWindow(next, { ...window, settings, context: defaultContext })
     }
     return store(next)
   }

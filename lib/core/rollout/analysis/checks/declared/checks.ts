@@ -99,7 +99,7 @@ const earlierStartSlack = 2
 /** A counter that rises less often than this has minutes without a rise, and so no steady rate. */
 const steadyGapMs = 1.25 * MINUTE
 
-const unjudged = { state: 'pending', isOverdue: false, abstains: false } as const
+export const unjudged = { state: 'pending', isOverdue: false, abstains: false } as const
 
 /** What the node knows of the old version. */
 export interface OldVersion {
@@ -137,13 +137,11 @@ export function beginDeclared(
       const earlierMs = graceFor(earlierStartSlack * (earlier?.startMs ?? 0))
       return facts ? { ...facts, ...unjudged, graceMs: Math.max(facts.graceMs, earlierMs) } : []
     }
-    const slowMs = graceFor(startSlack * before.slowestMs)
-    const wasStandstill = retried?.standstill === one.name
-    return repeatedProgress(before, {
-      graceMs: slowMs,
-      isTotal: facts?.isTotal === true,
-      wasStandstill
-    })
+    return {
+      ...repeatedProgress(before, retried?.standstill === one.name),
+      graceMs: Math.max(before.graceMs, graceFor(startSlack * before.slowestMs)),
+      isTotal: before.isTotal || facts?.isTotal === true
+    }
   })
   const isProgress = ({ name }: ProgressCheck): boolean =>
     wanted.some((one) => one.name === name && one.progress !== false)
@@ -179,14 +177,7 @@ export function beginDeclared(
 }
 
 /** `before` has last observed the old version, after its restart. */
-function repeatedProgress(
-  before: ProgressCheck,
-  {
-    graceMs,
-    isTotal,
-    wasStandstill
-  }: Pick<ProgressCheck, 'graceMs' | 'isTotal'> & { readonly wasStandstill: boolean }
-): ProgressCheck {
+function repeatedProgress(before: ProgressCheck, wasStandstill: boolean): ProgressCheck {
   const { earlierPauseMs, longestPauseMs: oldVersionMs, state } = before
   const stop = {
     pauseMs: earlierPauseMs + oldVersionMs,
@@ -199,10 +190,9 @@ function repeatedProgress(
     ...unobserved,
     ...unjudged,
     lastStop: wasStandstill || state === 'shared' ? stop : before.lastStop,
-    graceMs: Math.max(before.graceMs, graceMs),
+
     earlierPauseMs: wholePauseMs(before),
-    hadStopped: before.state === 'failed' || before.state === 'shared',
-    isTotal: before.isTotal || isTotal
+    hadStopped: before.state === 'failed' || before.state === 'shared'
   }
 }
 
@@ -235,6 +225,7 @@ export function slowestStartMs(declared: DeclaredChecks | null): number {
 
 interface CheckedVersion {
   readonly state: string
+  readonly isFirstNode: boolean
   readonly declared: DeclaredChecks | null
 }
 
@@ -275,7 +266,7 @@ export function awaitsPeers({ state, declared }: CheckedVersion): boolean {
 
 /** The first node waits a whole period for a lull to end, since the others rely on its result. */
 export function awaitsReadings(
-  { state, declared, isFirstNode }: CheckedVersion & { readonly isFirstNode: boolean },
+  { state, declared, isFirstNode }: CheckedVersion,
   { periodMs }: AnalysisSettings
 ): boolean {
   if (state !== 'measuring' || declared === null || declared.unconfirmed !== null) return false
@@ -297,9 +288,7 @@ function awaitsRise(check: ProgressCheck): boolean {
  * A hotfix still waits for peer tests. Its first node also waits while a reading is worse only on that
  * node, for a rise until the grace time is over, and during a standstill that it may have caused.
  */
-export function delaysHotfix(
-  analysis: CheckedVersion & { readonly isFirstNode: boolean }
-): boolean {
+export function delaysHotfix(analysis: CheckedVersion): boolean {
   const { state, declared, isFirstNode } = analysis
   if (awaitsPeers(analysis)) return true
   if (state !== 'measuring' || !isFirstNode || declared?.unconfirmed !== null) return false

@@ -4,10 +4,8 @@
  * test the old version. A trend is another node's reading as a multiple of its usual value, and reveals
  * fleet-wide changes. Rules (rows of the table of blame, first match wins) decide what follows.
  */
-import { assert } from '../../../../base/assert.ts'
-import { findRow, type FaultRow } from '../../../../blame/blame.ts'
+import { findRow, type Row } from '../../../../blame/blame.ts'
 import * as json from '../../../../records/json-format.ts'
-import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import { hasPassed, regress, type Analysis } from '../../analysis.ts'
 import {
   actionOf,
@@ -17,7 +15,13 @@ import {
   withFirstAnswer,
   type Recovery
 } from '../../attribution.ts'
-import { blameFor, goesBack, isIgnored, type AnalysisContext, type Sighting } from '../../blame.ts'
+import {
+  blameFor,
+  goesBack,
+  isIgnored,
+  type AnalysisContext,
+  type Conditions
+} from '../../blame.ts'
 import {
   describeRegression,
   findingName,
@@ -37,7 +41,8 @@ import {
   withoutMeaninglessLevels,
   type DeclaredChecks,
   type PeerAnswers,
-  type WorseReading
+  type WorseReading,
+  unjudged
 } from './checks.ts'
 import { beginPeerCheck, isRoundDue, observeRound } from './peer-test.ts'
 import {
@@ -62,7 +67,6 @@ import {
   recentValue,
   sharedTrend,
   type ReadingCheck,
-  type ReadingWindow,
   type Trends
 } from './readings.ts'
 import {
@@ -75,21 +79,17 @@ import {
 } from './standstill.ts'
 import { declaredNotes, describePeerFailure, describeProgress, describeReading } from './text.ts'
 
-interface Seen extends Pick<ReadingWindow, 'durationMs' | 'trends' | 'areTrusted'> {
-  /** The trends of nodes that have passed the same release. */
-  readonly upgradedTrends?: readonly Trends[] | undefined
-  readonly isFollower: boolean
-}
+/** Its sample is of the version that serves. */
+type DeclaredWindow = PeerAnswers &
+  Conditions &
+  Pick<FactsWindow, 'durationMs' | 'sample' | 'isBrief'>
 
-function isExempt(
-  { isFollower }: Pick<Seen, 'isFollower'>,
-  { isHotfix, isRollback }: AnalysisContext
-): boolean {
-  return isFollower || isHotfix || isRollback
+function isExempt({ isFollower, context }: DeclaredWindow): boolean {
+  return isFollower || context.isHotfix || context.isRollback
 }
 
 /** The trends of all nodes that have answered; null until they have had time. */
-function allTrends({ trends, upgradedTrends = [] }: Seen): readonly Trends[] | null {
+function allTrends({ trends, upgradedTrends = [] }: DeclaredWindow): readonly Trends[] | null {
   return trends && [...trends, ...upgradedTrends]
 }
 
@@ -112,8 +112,7 @@ function withoutWorseReading(declared: DeclaredChecks): DeclaredChecks {
 /** Call it after the checks have observed a window of the new version. Null if no reading is worse. */
 function judgeWorseReading(
   analysis: Checked,
-  seen: Seen,
-  context: AnalysisContext
+  seen: DeclaredWindow
 ): { readonly row: WorseReadingRow; readonly worse: WorseReading } | null {
   const { readings, worse: before } = analysis.declared
   const isStillWorse = ({ name, state }: ReadingCheck): boolean =>
@@ -124,11 +123,11 @@ function judgeWorseReading(
     readings.find((one) => isClearlyWorse(one, seen))
   if (check === undefined) return null
   const isListed = check.name === before?.name
-  const row = findRow<WorseReadingFacts, WorseReadingRow>(worseReadingRows, {
-    isExempt: isExempt(seen, context),
-    isAccepted: isListed && isAccepted(analysis, context),
+  const row = findRow(worseReadingRows, {
+    isExempt: isExempt(seen),
+    isAccepted: isListed && isAccepted(analysis, seen.context),
     isLasting: check.state === 'failed',
-    isUntestable: isUntestable(check, analysis, seen, context)
+    isUntestable: isUntestable(check, analysis, seen)
   })
   return {
     row,
@@ -139,11 +138,10 @@ function judgeWorseReading(
 function isUntestable(
   { name, bad }: ReadingCheck,
   analysis: Analysis,
-  seen: Seen,
-  { canRollBack }: AnalysisContext
+  seen: DeclaredWindow
 ): boolean {
   // Forged trends may delay a result, but not keep a node from reaching one.
-  if (seen.areTrusted ? canRollBack : !hasPassed(analysis)) return false
+  if (seen.areTrusted ? seen.context.canRollBack : !hasPassed(analysis)) return false
   const trend = sharedTrend(allTrends(seen) ?? [], name, bad)
   return trend === null ? hasPassed(analysis) : isWorse(trend, 1, bad)
 }
@@ -162,10 +160,7 @@ export interface WorseReadingFacts {
   readonly isUntestable: boolean
 }
 
-export type WorseReadingRow = FaultRow<
-  WorseReadingFacts,
-  'compare' | 'continue' | 'test-previous' | 'hold'
->
+type WorseReadingRow = Row<WorseReadingFacts, 'compare' | 'continue' | 'test-previous' | 'hold'>
 
 export const worseReadingRows: readonly WorseReadingRow[] = [
   {
@@ -209,32 +204,27 @@ export const declaredCheck: Check<json.Infer<typeof format>> = {
   begin: ({ declaration: given, retried }, settings) => ({
     declared: given && beginDeclared(given.wanted, given.old, retried?.declared ?? null, settings)
   }),
-  observe: (analysis, window, settings) =>
-    analysis.declared
-      ? checkDeclared(analysis, withAnswers(window), settings, window.context)
-      : analysis,
+  observe: (analysis, window) =>
+    isChecked(analysis) ? checkDeclared(analysis, withAnswers(window)) : analysis,
   notes: ({ declared }) => declaredNotes(declared),
   isWatching: (analysis) => hasOpenPause(analysis) || followsReadings(analysis),
   needsShortWindows: followsReadings,
   end: ({ declared }) => ({ declared: declared && { ...declared, worse: null, isAwaited: false } }),
   regressions: {
     isOwn: ({ declared }) => Boolean(declared?.finding),
-    follow: ({ declared, ...rest }, window, settings) => {
-      assert(declared !== null, 'a declared check has made the finding')
-      return attributeDeclared({ ...rest, declared }, withAnswers(window), settings, window.context)
-    },
+    follow: (analysis, window) =>
+      isChecked(analysis) ? attributeDeclared(analysis, withAnswers(window)) : analysis,
     describe: ({ declared }, finding) => describeRegression(findingName(finding), declared?.finding)
   }
 }
 
-function withAnswers({ answers = noAnswers, durationMs, sample }: CheckWindow): DeclaredWindow {
-  return { ...answers, durationMs, sample }
+function isChecked(analysis: Analysis): analysis is Checked {
+  return analysis.declared !== null
 }
 
-/** Its sample is of the version that serves. */
-type DeclaredWindow = PeerAnswers &
-  Omit<ReadingWindow, 'startGraceMs'> &
-  Pick<FactsWindow, 'isBrief'>
+function withAnswers(window: CheckWindow): DeclaredWindow {
+  return { ...window, ...(window.answers ?? noAnswers) }
+}
 
 interface Regression {
   readonly finding: Finding
@@ -285,11 +275,8 @@ function watchedEveryMs(analysis: Analysis, progress: readonly ProgressCheck[]):
  * The grace time after a start, going by the nodes that have accepted the release. One of them may be
  * faulty or lying, so the longest time counts only while no other node names one.
  */
-function startGraceOf(
-  { isFirstNode }: Pick<Analysis, 'isFirstNode'>,
-  { progress, areTrusted }: PeerAnswers,
-  settings: AnalysisSettings
-): number {
+function startGraceOf({ isFirstNode }: Analysis, window: DeclaredWindow): number {
+  const { progress, areTrusted, settings } = window
   // Among members, the reports show that no node has accepted it.
   if (isFirstNode && areTrusted) return 0
   const claims = (progress ?? []).filter(({ isControl, startMs }) => !isControl && startMs > 0)
@@ -311,18 +298,18 @@ function isStill(progress: readonly ProgressCheck[], level: ReadingCheck): boole
 }
 
 function observe(
-  { declared, isFirstNode }: { readonly declared: DeclaredChecks; readonly isFirstNode: boolean },
+  analysis: Checked,
   window: DeclaredWindow,
-  settings: AnalysisSettings,
-  extendWait = (check: ProgressCheck): ProgressCheck => awaitOldRise(check, settings)
+  extendWait = (check: ProgressCheck): ProgressCheck => awaitOldRise(check, window.settings)
 ): DeclaredChecks {
-  const startGraceMs = startGraceOf({ isFirstNode }, window, settings)
+  const { declared, isFirstNode } = analysis
+  const startGraceMs = startGraceOf(analysis, window)
   const seen = { ...window, isFirstNode, startGraceMs }
   const progress = declared.progress.flatMap((before) => {
     const { facts, others } = collectFacts(before, window)
     const check = withEarlierStandstill({ ...before, ...facts }, declared.progress)
     if (isLevel(facts)) return []
-    return extendWait({ ...check, state: judgeProgress(check, others, seen, settings) })
+    return extendWait({ ...check, state: judgeProgress(check, { ...seen, others }) })
   })
   const readings = withoutMeaninglessLevels(declared.readings, progress).map((check) => {
     const gauge = progress.find(({ name, isGauge }) => name === check.name && isGauge)
@@ -335,33 +322,24 @@ function observe(
     const hasResumed = isStill(declared.progress, check)
     return observeReading(hasResumed ? { ...check, unpassedMs: 0 } : check, own)
   })
-  const peers = declared.peers && observeRound(declared.peers, window, settings)
+  const peers = declared.peers && observeRound(declared.peers, window, window.settings)
   return { ...declared, readings, progress, peers }
 }
 
 /** Takes a window of the new version, while no regression is known. */
-export function checkDeclared(
-  before: Analysis,
-  seen: DeclaredWindow,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
-  if (before.declared === null) return before
-  const suspends = !isExempt(seen, context)
+export function checkDeclared(before: Checked, seen: DeclaredWindow): Analysis {
+  const { context } = seen
+  const suspends = !isExempt(seen)
   const isBrief = context.isHotfix || !before.isFirstNode
   const window = { ...seen, isBrief, ...(!suspends && { trends: allTrends(seen) }) }
-  const node = { ...before, isFollower: window.isFollower }
-  const observed = observe({ ...before, declared: before.declared }, window, settings, (check) =>
-    awaitRise(check, node, settings, context)
-  )
+  const observed = observe(before, window, (check) => awaitRise(check, before, window, !suspends))
   const checks = {
     ...withoutUnreadable(observed, window),
     isAwaited: suspends && !context.isCompleted,
     ...(isIgnored('metric', context) && { readings: [], progress: [] }),
     ...(isIgnored('peer-test', context) && { peers: null })
   }
-  const { row: answer, worse } =
-    judgeWorseReading({ ...before, declared: checks }, window, context) ?? {}
+  const { row: answer, worse } = judgeWorseReading({ ...before, declared: checks }, window) ?? {}
   const listed = { ...checks, worse: suspends ? (worse ?? null) : null }
   const declared = answer?.action === 'continue' ? withoutWorseReading(listed) : listed
   const analysis = { ...before, declared, waitedMs: null }
@@ -373,27 +351,24 @@ export function checkDeclared(
   if (declared.peers?.state === 'failed')
     return fail({ finding: { kind: 'peer-test' }, text: describePeerFailure(declared.peers) })
   const isDue = answer?.action === 'test-previous'
-  const found = findRegression(analysis, { ...window, context, isDue }, settings)
+  const found = findRegression(analysis, { ...window, isDue })
   if (found === null) {
     const decided =
       worse || before.declared.worse ? { ...analysis, decidedBy: answer?.name } : analysis
     const confirmed = { ...decided, declared: { ...declared, unconfirmed: null } }
-    return followStandstill(confirmed, startGraceOf(before, window, settings), settings, context)
+    return followStandstill(confirmed, { ...window, startGraceMs: startGraceOf(before, window) })
   }
   if (isDue && goesBack(fail(found), context))
-    return awaitTurn({ ...before, declared }, window, context) ?? fail(found)
-  const row = window.isFollower ? blameFor('metric', { of: 'follower' }, context) : null
+    return awaitTurn({ ...before, declared }, window) ?? fail(found)
+  const isUnconfirmedOnFollower = context.isCompleted
+  const row = window.isFollower ? blameFor('metric', context, { isUnconfirmedOnFollower }) : null
   if (row?.action !== 'continue') return fail(found)
   const unconfirmed = `${findingName(found.finding)} looks worse on this follower (${found.text})`
   return { ...analysis, decidedBy: row.name, declared: { ...declared, unconfirmed } }
 }
 
 /** The analysis of a node that leaves the test of the old version to another member; null in its own turn. */
-function awaitTurn(
-  analysis: Checked,
-  { durationMs }: DeclaredWindow,
-  context: AnalysisContext
-): Analysis | null {
+function awaitTurn(analysis: Checked, { durationMs, context }: DeclaredWindow): Analysis | null {
   const failed = analysis.declared.readings.filter(({ state }) => state === 'failed')
   const lastedMs = Math.max(...failed.map(({ unpassedMs }) => unpassedMs))
   const checkMs = Math.max(...failed.map(({ graceMs, spanMs }) => graceMs + spanMs))
@@ -420,19 +395,12 @@ function withoutUnreadable(declared: DeclaredChecks, { unread = [] }: PeerAnswer
   }
 }
 
-interface BlameAnswer {
-  readonly context: AnalysisContext
-  /** The table of blame wants the old version tested for a reading that stays worse. */
-  readonly isDue: boolean
-}
+/** `isDue`: the table of blame wants the old version tested for a reading that stays worse. */
+type JudgedWindow = DeclaredWindow & { readonly isDue: boolean }
 
-function findRegression(
-  analysis: Checked,
-  window: DeclaredWindow & BlameAnswer,
-  settings: AnalysisSettings
-): Regression | null {
+function findRegression(analysis: Checked, window: JudgedWindow): Regression | null {
   const { readings, progress } = analysis.declared
-  const worse = readings.find((check) => hasRegressed(check, analysis, window, settings))
+  const worse = readings.find((check) => hasRegressed(check, analysis, window))
   const regression = (check: { readonly name: string }, text: string): Regression => {
     const cause = window.unread?.find(({ name }) => name === check.name)?.cause
     return { finding: metricFinding(check), text: cause === undefined ? text : `${text}: ${cause}` }
@@ -442,41 +410,29 @@ function findRegression(
   return stalled ? regression(stalled, describeProgress(stalled)) : null
 }
 
-function hasRegressed(
-  check: ReadingCheck,
-  analysis: Analysis,
-  { trends, areTrusted, isFollower, context, isDue }: PeerAnswers & BlameAnswer,
-  { periodMs }: AnalysisSettings
-): boolean {
+function hasRegressed(check: ReadingCheck, analysis: Analysis, window: JudgedWindow): boolean {
+  const { trends, areTrusted, context, settings } = window
   const { state, name, bad, unpassedMs, graceMs } = check
-  if (state === 'failed' && !isExempt({ isFollower }, context)) return isDue
+  if (state === 'failed' && !isExempt(window)) return window.isDue
   // The whole fleet is watched at once, so only a difference from other nodes is a finding.
   if (hasPassed(analysis) && analysis.declared?.unconfirmed === null)
     return state === 'failed' && sharedTrend(trends ?? [], name, bad) !== null
   if (state !== 'shared') return state === 'failed'
-  const isBelieved = areTrusted || unpassedMs < (analysis.isFirstNode ? periodMs : graceMs)
-  const seen: Sighting = isBelieved
-    ? { of: 'old-nodes-too' }
-    : { of: 'new-version', symptom: 'present' }
-  return blameFor('metric', seen, context).fault !== 'outage'
+  const isBelieved = areTrusted || unpassedMs < (analysis.isFirstNode ? settings.periodMs : graceMs)
+  return blameFor('metric', context, isBelieved ? { oldVersion: 'fails' } : {}).fault !== 'outage'
 }
 
 /** Takes a window after one of these checks has found a regression. */
-function attributeDeclared(
-  before: Checked,
-  window: DeclaredWindow,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
+function attributeDeclared(before: Checked, window: DeclaredWindow): Analysis {
+  const { settings, context } = window
   const elapsedMs = before.elapsedMs + window.durationMs
   if (before.state === 'regressed') {
-    const declared = observe(before, { ...window, trends: allTrends(window) }, settings)
+    const declared = observe(before, { ...window, trends: allTrends(window) })
     const result = resultOf(declared, before.finding)
     const next = attributeWithoutRollback(
       { ...before, declared, elapsedMs },
       result === 'untested' ? 'recovered' : recoveryOf(result),
-      settings,
-      { ...context, failsOnOldNodes: result === 'shared' }
+      { settings, context: { ...context, failsOnOldNodes: result === 'shared' } }
     )
     if (next.finding !== null) return next
     return { ...next, declared: { ...declared, finding: null, standstill: null } }
@@ -484,7 +440,7 @@ function attributeDeclared(
   const { oldVersionMs } = before.declared
   const checks = oldVersionMs === null ? forOldVersion(before.declared) : before.declared
   const declared = {
-    ...observe({ ...before, declared: checks }, { ...window, trends: [] }, settings),
+    ...observe({ ...before, declared: checks }, { ...window, trends: [] }),
     worse: aged(checks.worse, window.durationMs),
     oldVersionMs: (oldVersionMs ?? 0) + window.durationMs
   }
@@ -493,7 +449,7 @@ function attributeDeclared(
     const accepted = { ...analysis, declared: withoutWorseReading(declared) }
     return judge(accepted, { oldVersion: 'fails', isWaived: true }, context)
   }
-  const afterStandstill = attributeStandstill(analysis, settings, context)
+  const afterStandstill = attributeStandstill(analysis, window)
   if (afterStandstill !== null) return afterStandstill
   const result = resultOf(declared, before.finding)
   const kind = before.finding?.kind === 'peer-test' ? 'peer-test' : 'metric'
@@ -503,12 +459,7 @@ function attributeDeclared(
   if (before.state === 'verifying' && awaitsRise(declared, before.finding))
     return { ...analysis, elapsedMs: before.elapsedMs }
   if (result === 'passed' || elapsedMs < settings.periodMs || before.state !== 'outage')
-    return attribute(
-      analysis,
-      result === 'shared' ? 'affected' : recoveryOf(result),
-      settings,
-      context
-    )
+    return attribute(analysis, result === 'shared' ? 'affected' : recoveryOf(result), window)
   const next = judge(
     analysis,
     { oldVersion: 'fails', course: 'lasting', isDeclared: true },
@@ -563,9 +514,7 @@ function forOldVersion(declared: DeclaredChecks): DeclaredChecks {
   const progress = declared.progress.map((check) => ({
     ...check,
     ...unobserved,
-    state: 'pending' as const,
-    isOverdue: false,
-    abstains: false,
+    ...unjudged,
     earlierPauseMs: check.name === declared.standstill ? wholePauseMs(check) : 0
   }))
   if (peers?.state !== 'failed') return { ...declared, readings, progress }

@@ -79,7 +79,7 @@ export interface ProgressAnswer {
 }
 
 /** An account whose value has its leading digits again. */
-interface Account extends Pick<Progress, 'agesMs'> {
+interface Account extends Pick<Progress, 'agesMs'>, Pick<ProgressAnswer, 'ageMs'> {
   readonly value: number | null
 }
 
@@ -133,25 +133,26 @@ const marginShare = { ofValue: 1 / 1_000, ofModulus: 1 / 100 }
 /** Nodes of one chain may always differ by this many blocks. */
 export const marginMin = 2
 
-interface OwnPause {
+/** The reading on this node. `ageMs` is the time since the upgrade. */
+interface OwnReading {
+  readonly name: string
   readonly isGauge: boolean
-  /** The time for which the running version has not risen, and the same including the version before it. */
-  readonly pauseMs: number
-  readonly wholePauseMs: number
   readonly ageMs: number
   readonly graceMs: number
   readonly spanMs: number
+}
+
+interface OwnPause extends OwnReading {
+  /** The time for which the running version has not risen, and the same including the version before it. */
+  readonly pauseMs: number
+  readonly wholePauseMs: number
   /** The highest value of the gauge that this node has seen, here or on other nodes. */
   readonly knownValue: number
 }
 
-export function compareProgress(
-  answers: readonly ProgressAnswer[],
-  name: string,
-  own: OwnPause
-): OtherNodes {
+export function compareProgress(answers: readonly ProgressAnswer[], own: OwnPause): OtherNodes {
   const { isGauge, pauseMs, wholePauseMs, ageMs: ownAgeMs, graceMs, spanMs } = own
-  const { nodes, margin } = accountsOf(answers, name, own)
+  const { nodes, margin } = accountsOf(answers, own)
   const haveSameValue = (some: readonly Account[]): boolean => {
     const common = majorityValue(some)
     const near = some.filter((one) => one.value !== null && Math.abs(one.value - common) <= margin)
@@ -219,12 +220,8 @@ function answersAbout(
 /** The accounts that count, and the margin within which their values agree. */
 function accountsOf(
   answers: readonly ProgressAnswer[],
-  name: string,
-  { wholePauseMs, knownValue }: OwnPause
-): {
-  readonly nodes: readonly (Account & Pick<ProgressAnswer, 'ageMs'>)[]
-  readonly margin: number
-} {
+  { name, wholePauseMs, knownValue }: OwnPause
+): { readonly nodes: readonly Account[]; readonly margin: number } {
   const all = answersAbout(answers, name)
   // Nodes with the same release may have the same fault.
   const controls = all.filter(({ isControl }) => isControl)
@@ -297,15 +294,9 @@ export const standingFormat = json.struct({
 
 export type OldStanding = json.Infer<typeof standingFormat>
 
-interface OwnRecord {
-  readonly name: string
-  readonly isGauge: boolean
+interface OwnRecord extends OwnReading {
   readonly movement: Movement
   readonly nowMs: number
-  /** The time since the old version stopped serving. */
-  readonly ageMs: number
-  readonly spanMs: number
-  readonly graceMs: number
 }
 
 /** The old version was trailing a node if it missed more than this share of that node's rises. */

@@ -35,7 +35,7 @@ import {
   type OtherNodes,
   type ProgressAnswer
 } from './peer-progress.ts'
-import { meanOf, spanOf, type DeclaredReading } from './readings.ts'
+import { meanOf, spanOf, type DeclaredReading, type ReadingWindow } from './readings.ts'
 
 /**
  * Why the reading is taken for progress.
@@ -165,9 +165,9 @@ export function beginFacts(
   { blocks, earlier, ownMs = -Infinity, firstOtherMs, ...record }: ProgressRecord,
   settings: AnalysisSettings
 ): ProgressFacts | null {
-  const { name, bad, source, progress, maxGapMs } = reading
+  const { name, source, progress } = reading
   const [isGauge, spanMs] = [source === 'gauge', spanOf(reading, settings)]
-  if (bad === 'up' || source === 'ratio' || spanMs > settings.periodMs) return null
+  if (spanMs > settings.periodMs) return null
   const recorded = blocks.some(({ metrics }) => metrics.has(name)) ? record.movement : undefined
   // An app without keys may not offer the reading at all.
   if (recorded === undefined && (progress !== true || record.isAdded)) return null
@@ -182,8 +182,8 @@ export function beginFacts(
   const basis = progress === true ? 'declared' : isRegular ? 'regular' : 'guessed'
   // The present pause of known progress says nothing about its usual pace.
   const paced = basis === 'guessed' ? blocks : withoutLatest(blocks, earlierPauseMs - blockMs / 2)
-  const subject = { name, isGauge, isDeclared: progress === true, maxGapMs }
-  const usual = usualProgress(subject, movement, paced)
+
+  const usual = usualProgress(reading, movement, paced)
   if (usual === null) return null
   // The record of a pause begins anew with each version, and this may be a second try at a fix.
   const beganWithRise = (list.at(-1)?.atMs ?? 0) >= movement.seenMs - earlierPauseMs - spanMs
@@ -255,7 +255,7 @@ export function isOutOfStep(
   // The node only waits for its next duty.
   if (standing?.wasTrailing === true && pauseMs < 2 * longestPauseMs) return false
   const times = { pauseMs, wholePauseMs: pauseMs, ageMs: Infinity, knownValue: movement.value }
-  const others = compareProgress(answers, reading.name, { ...own, ...times })
+  const others = compareProgress(answers, { ...own, ...times })
   const isFar = others.value !== null && Math.abs(others.value - movement.value) > 2 * others.margin
   return isFar || (others.areInStep && others.haveAdvanced)
 }
@@ -280,7 +280,7 @@ export function collectFacts(
   const { oldValue, value, lag, othersValue } = own
   const knownValue = Math.max(oldValue, value ?? oldValue, (lag && othersValue) ?? oldValue)
   const pause = { ...own, wholePauseMs: wholePauseMs(own), knownValue }
-  const others = window.progress && compareProgress(window.progress, own.name, pause)
+  const others = window.progress && compareProgress(window.progress, pause)
   return { facts: withOthers(own, others, window.durationMs), others }
 }
 
@@ -375,15 +375,12 @@ function isLagging({ lag, spanMs }: ProgressFacts): boolean {
   return lag !== null && lag.forMs >= spanMs / 2
 }
 
-/** The node's place in its network and rollout. */
-export interface Circumstances {
-  /** False if anyone can join the network, and so claim to have advanced. */
-  readonly areTrusted: boolean
+/** The node's place in its network and rollout, and what the other nodes have answered. */
+export interface Circumstances
+  extends Pick<FactsWindow, 'isBrief'>, Pick<ReadingWindow, 'areTrusted' | 'startGraceMs'> {
   readonly isFirstNode: boolean
-  /** Whether `briefSpanMs` applies. */
-  readonly isBrief?: boolean
-  /** The grace time after a start, going by what other nodes needed on this release. */
-  readonly startGraceMs: number
+  readonly others: OtherNodes | null
+  readonly settings: AnalysisSettings
 }
 
 /** A gauge that falls this often on the new version is a level. */
@@ -399,22 +396,18 @@ export function isLevel({ basis, isGauge, oldValue, value, falls, lag }: Progres
 }
 
 /** `check` has the facts after a window, and the state before it. */
-export function judgeProgress(
-  check: ProgressCheck,
-  others: OtherNodes | null,
-  circumstances: Circumstances,
-  settings: AnalysisSettings
-): ProgressCheck['state'] {
+export function judgeProgress(check: ProgressCheck, seen: Circumstances): ProgressCheck['state'] {
   const { usual, basis, ageMs, pauseMs, spanMs, graceMs, hasRisen, lag } = check
-  if (others !== null && hasStalled(check, others, circumstances, settings)) return 'failed'
+  if (seen.others !== null && hasStalled(check, seen.others, seen)) return 'failed'
   if (usual.kind === 'constant' && lag === null) return 'passed'
-  const recentMs = circumstances.isBrief === true ? briefSpanMs(spanMs, usual) : spanMs
+  const recentMs = seen.isBrief === true ? briefSpanMs(spanMs, usual) : spanMs
   const isRising = hasRisen && lag === null && pauseMs < Math.max(recentMs, 3 * usual.gapMs)
   if (isRising) return ageMs >= check.passFromMs ? 'passed' : 'pending'
-  const isOver = check.state === 'unknown' || hasWaited(check, others, circumstances, settings)
+  const isOver = check.state === 'unknown' || hasWaited(check, seen)
   const isTooLong = wholePauseMs(check) >= standstillMs(check)
   // Nodes that have duties of their own often share a short pause by chance.
-  const isByChance = check.standing?.wasTrailing === true && wholePauseMs(check) < settings.periodMs
+  const isByChance =
+    check.standing?.wasTrailing === true && wholePauseMs(check) < seen.settings.periodMs
   if (check.isPauseShared && usual.kind === 'rising' && (isTooLong || (isOver && !isByChance))) {
     if (basis !== 'guessed') return 'shared'
     if (ageMs >= graceMs) return 'unknown'
@@ -422,12 +415,9 @@ export function judgeProgress(
   return isOver && !(check.isBehind && !check.hadStopped && pauseMs > 0) ? 'unknown' : 'pending'
 }
 
-function hasStalled(
-  check: ProgressCheck,
-  others: OtherNodes,
-  { areTrusted, isFirstNode, startGraceMs }: Circumstances,
-  { watchMs, extendedMs }: AnalysisSettings
-): boolean {
+function hasStalled(check: ProgressCheck, others: OtherNodes, seen: Circumstances): boolean {
+  const { areTrusted, isFirstNode, startGraceMs } = seen
+  const { watchMs, extendedMs } = seen.settings
   const { usual, pauseMs, graceMs, isBehind } = check
   if (check.hadStopped || check.isPauseShared) return false
   if (!check.hasRisen && check.ageMs < startGraceMs) return false
@@ -445,18 +435,14 @@ function hasStalled(
 }
 
 /** Whether the wait for a rise is over without a result. */
-function hasWaited(
-  check: ProgressCheck,
-  others: OtherNodes | null,
-  { isFirstNode, startGraceMs }: Circumstances,
-  settings: AnalysisSettings
-): boolean {
+function hasWaited(check: ProgressCheck, seen: Circumstances): boolean {
+  const { others, isFirstNode, startGraceMs, settings } = seen
   const { usual, ageMs, pauseMs, spanMs, graceMs, lag } = check
   const isRiseExpected = !check.isGauge && others?.haveRisen === true && !hasNeverRisen(check)
   if (usual.kind === 'rising' || lag !== null || isRiseExpected) {
     // The old version's pause counts too, so that each step of a rollout does not repeat the wait.
     const waitedMs = others?.standStill === true ? Math.max(ageMs, wholePauseMs(check)) : ageMs
-    return ageMs >= Math.max(graceMs, startGraceMs) && waitedMs >= waitMs(check, others, settings)
+    return ageMs >= Math.max(graceMs, startGraceMs) && waitedMs >= waitMs(check, seen)
   }
   // The reading may never rise again, so only the rollout's first node waits long for it.
   const isRepeated = usual.gaps > 1 && usual.gapMs <= slowestGapMs
@@ -468,11 +454,8 @@ function hasWaited(
 }
 
 /** How long the node waits for a rise. A reading that follows the node's own demand may not get one. */
-function waitMs(
-  check: ProgressCheck,
-  others: OtherNodes | null,
-  { periodMs, extendedMs }: AnalysisSettings
-): number {
+function waitMs(check: ProgressCheck, { others, settings }: Circumstances): number {
+  const { periodMs, extendedMs } = settings
   const { basis, isGauge, isTotal, hadStopped, graceMs, pauseMs, lag } = check
   if (hadStopped) return graceMs
   const isCatchingUp = lag !== null && pauseMs === 0

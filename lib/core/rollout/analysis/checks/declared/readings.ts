@@ -4,7 +4,7 @@
  * it stays twice as bad as the worst normal value for its grace time, unless other nodes' trends show the
  * same change. The caller decides what follows.
  */
-import { medianBy } from '../../../../base/collections.ts'
+import { medianBy, median } from '../../../../base/collections.ts'
 import * as json from '../../../../records/json-format.ts'
 import type { MetricTotals } from '../../../../records/measurement.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
@@ -24,6 +24,10 @@ const steadyShare = 1 / 10
 /** The range reaches this many times as far beyond the quartile as that is from the median. */
 const spreadSteps = 3
 const trendMax = 1_000
+const worstFirstOrder = {
+  down: (a: number, b: number) => a - b,
+  up: (a: number, b: number) => b - a
+}
 
 export function meanOf({ count, sum }: Pick<MetricTotals, 'count' | 'sum'>): number | null {
   return count === 0 ? null : sum / count
@@ -33,27 +37,21 @@ export function meansOf(blocks: readonly Sample[], name: string): readonly numbe
   return blocks.flatMap((block) => meanOf(readingsOf(block, name)) ?? [])
 }
 
-export interface UsualRange {
-  /** The quartile of the blocks on the bad side. */
-  readonly usual: number
-  /** The worst value that is normal for the old version. */
-  readonly worst: number
-  /** The length of the old version's longest bad stretch, which `worst` leaves out. */
-  readonly stretchMs: number
-}
+/** `stretchMs` is the length of the old version's longest bad stretch, which `worst` leaves out. */
+type UsualRange = Pick<ReadingCheck, 'usual' | 'worst'> & { readonly stretchMs: number }
 
 /** Null without enough readings, or if a fall could not be told from an ordinary pause. */
 function usualRange(blocks: readonly Sample[], name: string, bad: Direction): UsualRange | null {
   const { count, sum, sumOfSquares } = readingsOf(blocks.reduce(addSamples, emptySample), name)
   const means = meansOf(blocks, name)
-  const byBadness = (a: number, b: number): number => (bad === 'down' ? a - b : b - a)
+  const byBadness = worstFirstOrder[bad]
   const worstFirst = means.toSorted(byBadness)
-  const [usual, median] = [worstFirst[means.length >> 2], medianBy(means, byBadness)]
-  if (usual === undefined || median === undefined || count < minReadings) return null
+  const [usual, middle] = [worstFirst[means.length >> 2], medianBy(means, byBadness)]
+  if (usual === undefined || middle === undefined || count < minReadings) return null
   // One stretch may be a start or an outage. It makes the check wait longer, but does not blind it.
   const { from, length } = longestRun(means.map((mean) => isWorse(mean, usual, bad)))
   // An hour seldom includes the worst minutes of an uneven reading, so its spread widens the range too.
-  const widened = usual > 0 && median > 0 ? usual * (usual / median) ** spreadSteps : usual
+  const widened = usual > 0 && middle > 0 ? usual * (usual / middle) ** spreadSteps : usual
   const [worst = usual] = [widened, ...means.toSpliced(from, length)].toSorted(byBadness)
   const range = { usual, worst, stretchMs: length * blockMs }
   if (bad === 'up') return range
@@ -85,10 +83,7 @@ export function trendsOf(
 ): Trends {
   const trends = new Map<string, number | null>()
   for (const name of names) {
-    const [usual, now] = [
-      medianBy(meansOf(earlier, name), (a, b) => a - b),
-      meanOf(readingsOf(recent, name))
-    ]
+    const [usual, now] = [median(meansOf(earlier, name)), meanOf(readingsOf(recent, name))]
     if (usual === undefined || now === null || usual < 0 || now < 0) continue
     trends.set(name, usual + now === 0 ? null : Math.min(trendMax, now / usual))
   }
@@ -104,13 +99,12 @@ export function sharedTrend(
   name: string,
   bad: Direction
 ): number | null {
-  const worstFirst = others
-    .map((trends) => trends.get(name))
+  const trends = others
+    .map((one) => one.get(name))
     .flatMap((trend) => (trend === null && bad === 'up' ? 1 : (trend ?? [])))
-    .toSorted((a, b) => (bad === 'down' ? a - b : b - a))
-  const median = worstFirst[worstFirst.length >> 1]
-  if (median === undefined || worstFirst.length < 2) return null
-  return bad === 'down' ? Math.min(1, median) : Math.max(1, median)
+  const middle = medianBy(trends, worstFirstOrder[bad])
+  if (middle === undefined || trends.length < 2) return null
+  return bad === 'down' ? Math.min(1, middle) : Math.max(1, middle)
 }
 
 export interface DeclaredReading {
@@ -135,6 +129,7 @@ const readingStates = ['pending', 'passed', 'worse', 'shared', 'failed'] as cons
 const storedReading = json.struct({
   name: json.string,
   bad: json.oneOf('down', 'up'),
+  /** The quartile of the old version's blocks on the bad side. */
   usual: json.number,
   /** The worst value that is normal. A regression is twice as bad. */
   worst: json.optional(json.number),
@@ -157,16 +152,13 @@ const storedReading = json.struct({
   startMs: json.orNull(json.number)
 })
 
-export type ReadingCheck = Required<Omit<json.Infer<typeof storedReading>, 'mustGrow'>>
+export type ReadingCheck = Required<json.Infer<typeof storedReading>>
 
 /** Version 0.30.0 stored no `worst`. */
 export const readingFormat = json.converted(
   storedReading,
-  ({ mustGrow: _mustGrow, worst, ...rest }): ReadingCheck => ({
-    ...rest,
-    worst: worst ?? rest.usual
-  }),
-  (check) => ({ ...check, mustGrow: false })
+  (stored): ReadingCheck => ({ worst: stored.usual, ...stored }),
+  (check) => check
 )
 
 /** As long as a block of the baseline, with the default plan. */
@@ -204,7 +196,7 @@ export function beginReading(
   const { usual, worst, stretchMs } = range
   const stretchLimitMs = boundedGraceMs(spanMs + stretchSlack * stretchMs, settings)
   const graceMs = Math.max((isUneven(range) ? 2 : 1) * settings.maxWarmUpMs, spanMs, stretchLimitMs)
-  return { name, bad, usual, worst, spanMs, graceMs, ...unmeasured }
+  return { name, bad, usual, worst, spanMs, graceMs, mustGrow: false, ...unmeasured }
 }
 
 function isUneven({ usual, worst }: Pick<ReadingCheck, 'usual' | 'worst'>): boolean {

@@ -1,15 +1,14 @@
 /**
  * Decides what a node does when a metric that must keep rising, such as a block height, has stopped on most
- * nodes (a standstill), or has yet to rise on this one since its upgrade. Each case has a table of rules, or
+ * nodes (a standstill), or has yet to rise on this one since its upgrade. A standstill has a table of rules, or
  * rows, whose first match says whether to continue, to wait, or to roll back and test the previous version.
- * The functions compute the facts for those rows, and carry out the answer.
  */
 import { MINUTE } from '../../../../base/units.ts'
 import { findRow, type FaultRow } from '../../../../blame/blame.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import { regress, type Analysis } from '../../analysis.ts'
 import { judge } from '../../attribution.ts'
-import type { AnalysisContext } from '../../blame.ts'
+import type { AnalysisContext, Conditions } from '../../blame.ts'
 import { metricFinding } from '../../finding.ts'
 import { startSlack, type DeclaredChecks } from './checks.ts'
 import { wholePauseMs, type ProgressCheck, type ProgressFacts } from './progress-facts.ts'
@@ -77,32 +76,7 @@ export const standstillRows: readonly FaultRow<
   }
 ]
 
-export interface MissingRiseFacts {
-  /** When the pause of the reading began, as for a standstill. */
-  readonly began: StandstillFacts['began']
-  /** `widened`: by the signers, since the first node upgraded. */
-  readonly rollout: StandstillFacts['rollout']
-  /** The release is a hotfix or a rollback, or the node is a follower, whose result nobody awaits. */
-  readonly isExempt: boolean
-}
-
-/** While a reading that is declared as progress, and rose on the old version, has yet to rise on the new one. */
-export const missingRiseRows: readonly FaultRow<MissingRiseFacts, 'continue' | 'wait'>[] = [
-  {
-    name: 'rise-awaited',
-    when: { began: 'since-upgrades', rollout: 'open', isExempt: false },
-    action: 'wait',
-    explanation:
-      'The reading rose on the old version and has yet to rise on this one, so the node keeps its version and reports no success.'
-  },
-  {
-    name: 'rise-not-awaited',
-    when: {},
-    action: 'continue',
-    explanation:
-      'The release may be a fix, or has been accepted, so the node waits for a rise only for a limited time.'
-  }
-]
+type StartConditions = Conditions & { readonly startGraceMs: number }
 
 export type Checked = Analysis & { readonly declared: DeclaredChecks }
 
@@ -114,18 +88,10 @@ const secondStopSlack = 2
 const noticeSpans = 2
 
 /** Takes a window of the new version, in which no regression was found. */
-export function followStandstill(
-  analysis: Checked,
-  startGraceMs: number,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
+export function followStandstill(analysis: Checked, conditions: StartConditions): Analysis {
   const answers = analysis.declared.progress
     .filter(({ state }) => state === 'shared')
-    .map((check) => {
-      const limitMs = Math.max(lastingMs(check, settings), startGraceMs)
-      return { check, row: findRow(standstillRows, standstillFacts(check, limitMs, context)) }
-    })
+    .map((check) => ({ check, row: standstillRow(check, conditions) }))
   const found =
     answers.find(({ row }) => row.action === 'test-previous') ??
     answers.find(({ row }) => row.action === 'wait')
@@ -135,7 +101,7 @@ export function followStandstill(
   if (found?.row.action !== 'test-previous') return decided
   const finding = `it ${describeStandstill(found.check)}`
   const progress = declared.progress.map((one) =>
-    one === found.check ? withLaterPass(one, settings) : one
+    one === found.check ? withLaterPass(one, conditions.settings) : one
   )
   return regress(
     { ...decided, declared: { ...declared, progress, finding } },
@@ -165,21 +131,21 @@ export function withEarlierStandstill(
     : check
 }
 
-function standstillFacts(
+function standstillRow(
   facts: ProgressFacts,
-  limitMs: number,
-  context: AnalysisContext
-): StandstillFacts {
+  conditions: StartConditions
+): (typeof standstillRows)[number] {
+  const { settings, context, startGraceMs } = conditions
   const { isCompleted, widenAgeMs, canRollBack } = context
   const { lastStop, hasRisen, pauseMs, graceMs } = facts
   const wholeMs = wholePauseMs(facts)
   const untested = canRollBack ? 'untested' : 'untestable'
-  return {
+  return findRow(standstillRows, {
     began: beginningOf(facts, context),
     rollout: isCompleted ? 'completed' : widenAgeMs <= wholeMs ? 'widened' : 'open',
-    isLasting: wholeMs >= limitMs && pauseMs >= graceMs,
+    isLasting: wholeMs >= Math.max(lastingMs(facts, settings), startGraceMs) && pauseMs >= graceMs,
     oldVersion: lastStop?.hasEnded === false && !hasRisen ? 'stands-still' : untested
-  }
+  })
 }
 
 /** The length from which a standstill is a reason to test the old version. */
@@ -217,11 +183,8 @@ function isRetryDue({ hasRisen, ageMs, catchUpMs, spanMs }: ProgressFacts): bool
  * Takes a window of the old version after a standstill. Null if the rollback had another reason, or
  * if the reading has failed on the old version, which is then an outage of this node alone.
  */
-export function attributeStandstill(
-  analysis: Checked,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis | null {
+export function attributeStandstill(analysis: Checked, conditions: Conditions): Analysis | null {
+  const { settings, context } = conditions
   const { progress, standstill } = analysis.declared
   const check = progress.find(({ name }) => name === standstill)
   if (check === undefined || check.state === 'failed') return null
@@ -266,26 +229,26 @@ function provesNothing(check: ProgressCheck): boolean {
   return (hadStopped || lag !== null) && standing?.othersWereRising === true
 }
 
-/** Extends the wait for the new version, or lets the node abstain, as far as the table of blame says. */
+/**
+ * Extends the wait for a rise on the new version, or lets the node abstain. The wait stays limited if the
+ * release may be a fix or has been accepted, and if nothing waits for this node's pass (`isExempt`).
+ */
 export function awaitRise(
   check: ProgressCheck,
-  node: Pick<Analysis, 'state' | 'isFirstNode'> & { readonly isFollower: boolean },
-  settings: AnalysisSettings,
-  context: AnalysisContext
+  node: Analysis,
+  { settings, context }: Conditions,
+  isExempt: boolean
 ): ProgressCheck {
   if (node.state !== 'measuring') return check
-  const { isCompleted, isWidened, widenAgeMs, isHotfix, isRollback } = context
+  const { isCompleted, isWidened, widenAgeMs } = context
   // A widen from before the first node's upgrade has only opened a stage.
   const isAccepted = isWidened || widenAgeMs < (node.isFirstNode ? check.ageMs : Infinity)
   const stoodBeforeUpgrades = check.stoodBeforeUpgrades && check.standing?.othersWereRising !== true
-  const { action } = findRow(missingRiseRows, {
-    began: beginningOf({ ...check, stoodBeforeUpgrades }, context),
-    rollout: isCompleted ? 'completed' : isAccepted ? 'widened' : 'open',
-    isExempt: isHotfix || isRollback || node.isFollower
-  })
-  const next = { ...check, isOverdue: false, abstains: action === 'wait' && provesNothing(check) }
+  const mayBeFix = beginningOf({ ...check, stoodBeforeUpgrades }, context) !== 'since-upgrades'
+  const waits = !(mayBeFix || isAccepted || isCompleted || isExempt)
+  const next = { ...check, isOverdue: false, abstains: waits && provesNothing(check) }
   if (!isRiseMissing(check)) return next
-  if (action === 'continue') return check.isOverdue ? { ...next, state: 'unknown' } : next
+  if (!waits) return check.isOverdue ? { ...next, state: 'unknown' } : next
   return { ...next, state: 'pending', isOverdue: check.isOverdue || isOverdue(check, settings) }
 }
 

@@ -18,6 +18,8 @@ import { hasMoved, hasNeverRisen, wholePauseMs, type ProgressCheck } from './pro
 import { recentValue, spanOf, type DeclaredReading, type ReadingCheck } from './readings.ts'
 import { briefSpanMs, usualProgress, type Movements } from './usual-progress.ts'
 
+type Described = Pick<Analysis, 'declared' | 'state'>
+
 export function describeReading(check: ReadingCheck): string {
   const value = recentValue(check)
   if (value === null) return 'the app no longer offers it'
@@ -55,10 +57,7 @@ function standstillText(check: ProgressCheck): string {
 const progressHint = 'set "progress" to true or false for it in ota.json'
 
 /** Why the node blocks the rollout, on either version, until the reading rises again. */
-export function standstillBlock({
-  declared,
-  state
-}: Pick<Analysis, 'declared' | 'state'>): string | null {
+export function standstillBlock({ declared, state }: Described): string | null {
   if (declared === null || state === 'failed' || state === 'inconclusive') return null
   const check = declared.progress.find(({ name }) => name === declared.standstill)
   if (check) return `metric ${check.name} has stood still on most nodes since the upgrades began`
@@ -67,10 +66,7 @@ export function standstillBlock({
 }
 
 /** Why the node suspends its pass, on either version. It has no figures, so that the status seldom changes. */
-export function worseReadingText({
-  declared,
-  state
-}: Pick<Analysis, 'declared' | 'state'>): string | null {
+export function worseReadingText({ declared, state }: Described): string | null {
   if (!declared?.worse || state === 'failed' || state === 'inconclusive') return null
   return `metric ${declared.worse.name} is clearly worse than before the upgrade`
 }
@@ -191,13 +187,12 @@ export function slowestRises(
 ): RisePace | null {
   const isJudged = attempt?.release === running && attempt.analysis.state === 'measuring'
   const checks = (isJudged && attempt.analysis.declared?.progress) || []
-  const paces = readings.flatMap(({ name, bad, source, progress, intervalMs, maxGapMs }) => {
+  const paces = readings.flatMap((reading) => {
+    const { name, progress, intervalMs } = reading
     const movement = movements?.get(name)
-    if (movement === undefined || bad === 'up' || source === 'ratio' || progress === false)
-      return []
-    const subject = { name, isGauge: source === 'gauge', isDeclared: progress === true, maxGapMs }
+    if (movement === undefined || progress === false) return []
     const check = checks.find((one) => one.name === name)
-    const usual = check?.usual ?? usualProgress(subject, movement, samplesOf(history, running))
+    const usual = check?.usual ?? usualProgress(reading, movement, samplesOf(history, running))
     if (usual === null || usual.kind === 'constant') return []
     const gaps = usual.kind === 'rising' ? usual.gaps : 0
     return { name, gapMs: Math.round(usual.gapMs), gaps, intervalMs, ...awaitedRises(check) }

@@ -8,7 +8,7 @@ import * as json from '../../../../records/json-format.ts'
 import { blockMs } from '../../baseline.ts'
 import type { Sample } from '../../sample.ts'
 import { exp, ln } from '../../sequential-test.ts'
-import { meansOf } from './readings.ts'
+import { meansOf, type DeclaredReading } from './readings.ts'
 
 const risesFormat = json.struct({
   /** The latest, oldest first, each with the observed time since the one before. */
@@ -81,22 +81,15 @@ export function withMovements<T extends { readonly movements?: Movements }>(
 ): T {
   const [first, second] = [...samples].filter(([, { metrics }]) => metrics.size > 0)
   if (first === undefined || second !== undefined) return record
-  return { ...record, movements: recordMovements(record.movements ?? noMovements, ...first, nowMs) }
-}
-
-function recordMovements(
-  movements: Movements,
-  release: string,
-  { metrics }: Sample,
-  nowMs: number
-): Movements {
-  if (metrics.size === 0) return movements
-  const next = new Map([...movements].filter(([, { seenMs }]) => nowMs - seenMs < DAY))
+  const [release, { metrics }] = first
+  const next = new Map(
+    [...(record.movements ?? [])].filter(([, { seenMs }]) => nowMs - seenMs < DAY)
+  )
   for (const [name, { count, sum }] of metrics) {
     if (count > 0 && (next.has(name) || next.size < namesMax))
       next.set(name, withValue(next.get(name), { release, value: sum / count, seenMs: nowMs }))
   }
-  return next
+  return { ...record, movements: next }
 }
 
 function withValue(
@@ -183,6 +176,7 @@ export const usualFormat = json.struct({
 })
 
 export type UsualProgress = json.Infer<typeof usualFormat>
+type Pace = { readonly usual: UsualProgress }
 
 /** A gauge up to `usual` is probably a count of peers. From `ever` on, it is too large for one. */
 export const countMax = { usual: 100, ever: 10_000 }
@@ -216,25 +210,21 @@ export const falseAlarmOneIn = {
   watch: 5_000
 }
 
-interface RisingReading {
-  readonly name: string
-  readonly isGauge: boolean
-  readonly isDeclared: boolean
-  readonly maxGapMs?: number | undefined
-}
-
-/** Null if an undeclared reading does not only rise. `blocks` are the old version's. */
+/** Null if the reading cannot be progress, or is undeclared and does not only rise. `blocks` are the old version's. */
 export function usualProgress(
-  { name, isGauge, isDeclared, maxGapMs = Infinity }: RisingReading,
+  { name, bad, source, progress, maxGapMs = Infinity }: DeclaredReading,
   movement: Movement,
   blocks: readonly Sample[]
 ): UsualProgress | null {
+  if (bad === 'up' || source === 'ratio') return null
+  const [isGauge, isDeclared] = [source === 'gauge', progress === true]
   const rises = risesOf(movement, isGauge, isDeclared)
   if (rises === null) return null
   const { list, longestPauseMs } = rises
   const meanMs = list.reduce((sum, { gapMs }) => sum + gapMs, 0) / Math.max(1, list.length)
   const guessed = isGauge ? gaugeKind(movement, rises) : counterKind(rises)
-  const found = isDeclared ? declaredKind(rises) : guessed
+  const declared = list.length > 0 ? 'rising' : 'unproven'
+  const found = isDeclared ? declared : guessed
   if (found === null) return null
   const kind = found === 'rising' && meanMs > slowestGapMs ? 'unproven' : found
   const gapMs = Math.min(meanMs, maxGapMs, gapFromRegularity(meansOf(blocks, name), isGauge))
@@ -248,10 +238,6 @@ export function hasAlwaysRisen(blocks: readonly Sample[], name: string, isGauge:
     return before === undefined || changeOf(before, mean) > 0
   }
   return means.length >= minRisingBlocks && means.every(hasRisen)
-}
-
-function declaredKind({ list }: Rises): UsualProgress['kind'] {
-  return list.length > 0 ? 'rising' : 'unproven'
 }
 
 function counterKind({ list }: Rises): UsualProgress['kind'] | null {
@@ -303,13 +289,7 @@ export function briefSpanMs(
 }
 
 /** A pause of this length is far longer than any before. */
-export function standstillMs({
-  usual,
-  graceMs
-}: {
-  readonly usual: UsualProgress
-  readonly graceMs: number
-}): number {
+export function standstillMs({ usual, graceMs }: Pace & { readonly graceMs: number }): number {
   if (usual.kind !== 'rising') return Infinity
   return Math.max(graceMs, pauseLimitMs(usual, falseAlarmOneIn.firstRise))
 }
@@ -320,13 +300,7 @@ export function longPauseMs({ longestPauseMs, gapMs }: UsualProgress): number {
 }
 
 /** The usual gaps do not explain a pause of this length, although a restart or an earlier outage may. */
-export function unusualPauseMs({
-  usual,
-  spanMs
-}: {
-  readonly usual: UsualProgress
-  readonly spanMs: number
-}): number {
+export function unusualPauseMs({ usual, spanMs }: Pace & { readonly spanMs: number }): number {
   return standstillMs({ usual: { ...usual, longestPauseMs: 0 }, graceMs: spanMs })
 }
 

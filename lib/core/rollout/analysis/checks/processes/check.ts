@@ -4,11 +4,7 @@
  * block the rollout and ask the signers. After a rollback, the same measurements show whether the old version
  * recovers.
  */
-import {
-  guessedSignals,
-  type BlameSignal,
-  type AnalysisFacts
-} from '../../../../blame/analysis-rows.ts'
+import { guessedSignals, type BlameSignal } from '../../../../blame/analysis-rows.ts'
 import { attemptsMax, countedAttempts } from '../../../../blame/attempts.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import { enter, regress, isWatchOver, type Analysis } from '../../analysis.ts'
@@ -19,7 +15,7 @@ import {
   hasRisen,
   mayHaveEnded,
   observeOutput,
-  outputSignals,
+  outputKinds,
   restarted,
   beginOutputChecks,
   describeOutput,
@@ -30,7 +26,7 @@ import {
   blameFor,
   blameSignalOf,
   isIgnored,
-  lastingAction,
+  lastingRow,
   waitsForOldWorker,
   type AnalysisContext
 } from '../../blame.ts'
@@ -134,25 +130,23 @@ interface Candidate {
 }
 
 /** Call it for each window of the new version, until that regresses. */
-function checkProcesses(
-  before: Analysis,
-  window: CheckWindow,
-  settings: AnalysisSettings
-): Analysis {
+function checkProcesses(before: Analysis, window: CheckWindow): Analysis {
   if (!isComparing(before)) return before
   const kept = withoutIgnoredChecks(before, window.context)
   const worked = { ...window, hasOldWorkers: waitsForOldWorker('idle', window) }
   const analysis = {
     ...kept,
-    outputs: kept.outputs.flatMap((check) => checkOutput(kept, check, window, settings) ?? []),
-    activity: kept.activity && observeActivity(kept.activity, worked, settings)
+    outputs: kept.outputs.flatMap((check) => checkOutput(kept, check, window) ?? []),
+    activity: kept.activity && observeActivity(kept.activity, worked)
   }
-  return answerFindings(analysis, window, settings)
+  return answerFindings(analysis, window)
 }
 
 function withoutIgnoredChecks(analysis: Analysis, context: AnalysisContext): Analysis {
   const { activity, coverage } = analysis
-  const outputs = analysis.outputs.filter(({ kind }) => !isIgnored(outputSignals[kind], context))
+  const outputs = analysis.outputs.filter(
+    ({ kind }) => !isIgnored(outputKinds[kind].signal, context)
+  )
   const output = coverage.output && !isIgnored('error-lines', context)
   if (activity === null || !isIgnored('idle', context))
     return { ...analysis, outputs, coverage: { ...coverage, output } }
@@ -163,14 +157,14 @@ function withoutIgnoredChecks(analysis: Analysis, context: AnalysisContext): Ana
 function checkOutput(
   analysis: Analysis,
   before: OutputCheck,
-  window: CheckWindow,
-  settings: AnalysisSettings
+  window: CheckWindow
 ): OutputCheck | null {
-  if (window.usage === undefined) return before
-  const check = observeOutput(before, window.usage, settings)
+  const { usage, settings } = window
+  if (usage === undefined) return before
+  const check = observeOutput(before, usage, settings)
   const isOfWeb = check.kind === 'exceptions'
   // These errors do not count, but the result waits for a window without them.
-  if (check.isHigh && !isOfWeb && waitsForOldWorker(outputSignals[check.kind], window))
+  if (check.isHigh && !isOfWeb && waitsForOldWorker(outputKinds[check.kind].signal, window))
     return { ...before, isHigh: true }
   return check.rises === 0 && isWatchOver(analysis, check.ageMs, settings) ? null : check
 }
@@ -184,7 +178,7 @@ function findingsOf(analysis: Analysis, settings: AnalysisSettings): readonly Ca
     .filter((check) => hasRisen(check, settings) && !(check.kind === 'exceptions' && isWarmingUp))
     .toSorted((a, b) => Number(a.kind === 'words') - Number(b.kind === 'words'))
     .map((check) => ({
-      signal: outputSignals[check.kind],
+      signal: outputKinds[check.kind].signal,
       text: describeOutputRise(check),
       hasEnded: question === null && mayHaveEnded(check),
       regressed: {
@@ -199,22 +193,19 @@ function findingsOf(analysis: Analysis, settings: AnalysisSettings): readonly Ca
   return [...printed, { signal: 'idle', text: describeIdle(stopped), hasEnded: false, regressed }]
 }
 
-function answerFindings(
-  analysis: Analysis,
-  { durationMs, context }: CheckWindow,
-  settings: AnalysisSettings
-): Analysis {
+function answerFindings(analysis: Analysis, window: CheckWindow): Analysis {
+  const { durationMs, context, settings } = window
   const ageMs = analysis.question === null ? 0 : analysis.question.ageMs + durationMs
   const isLasting = ageMs >= settings.periodMs
   const repeated = analysis.wasUnanswered ? 'returned' : 'present'
   let asking: Analysis | null = null
   for (const { signal, text, hasEnded, regressed } of findingsOf(analysis, settings)) {
-    const symptom: AnalysisFacts['symptom'] = hasEnded ? 'ended' : isLasting ? 'lasting' : repeated
-    const { name, action } = blameFor(signal, { of: 'new-version', symptom }, context)
+    const symptom = hasEnded ? 'ended' : isLasting ? 'lasting' : repeated
+    const { name, action } = blameFor(signal, context, { symptom })
     if (action === 'test-previous')
       return { ...regressed, decidedBy: name, wasUnanswered: analysis.wasUnanswered || isLasting }
     if (action !== 'ask') continue
-    const limitMs = lastingAction(signal, context) === 'ask' ? null : settings.periodMs
+    const limitMs = lastingRow(signal, context).action === 'ask' ? null : settings.periodMs
     const isGuess = guessedSignals.some((one) => one === signal)
     asking ??= { ...analysis, decidedBy: name, question: { text, isGuess, ageMs, limitMs } }
   }
@@ -222,46 +213,38 @@ function answerFindings(
 }
 
 /** Call it for each window after a regression in output or in worker activity. */
-function attributeProcessFinding(
-  before: Analysis,
-  window: CheckWindow,
-  settings: AnalysisSettings
-): Analysis {
+function attributeProcessFinding(before: Analysis, window: CheckWindow): Analysis {
   const analysis = { ...before, elapsedMs: before.elapsedMs + window.durationMs }
-  const { context } = window
+  const { context, settings } = window
   const signal = blameSignalOf(analysis)
-  const { name, action } = blameFor(signal, { of: 'new-version', symptom: 'lasting' }, context)
+  const { name, action } = lastingRow(signal, context)
   const decided = { ...analysis, decidedBy: name }
   if (analysis.state === 'regressed') {
     const stays = action === 'test-previous' || (action === 'ask' && analysis.question !== null)
     return stays ? analysis : compareWithBaseline(decided, settings)
   }
   if (action === 'continue') return { ...enter(decided, 'retrying'), confirmations: 0 }
-  if (signal !== 'idle') return attributeOutput(analysis, window, settings)
-  if (analysis.activity === null) return attribute(analysis, 'affected', settings, context)
-  const [activity, queue] = checkQueue(analysis.activity, window, settings)
+  if (signal !== 'idle') return attributeOutput(analysis, window)
+  if (analysis.activity === null) return attribute(analysis, 'affected', window)
+  const [activity, queue] = checkQueue(analysis.activity, window)
   if (queue === null) return { ...analysis, activity }
-  return attribute(analysis, queue === 'busy' ? 'recovered' : 'affected', settings, context)
+  return attribute(analysis, queue === 'busy' ? 'recovered' : 'affected', window)
 }
 
 /**
  * Two versions can report one outage differently. So fewer errors prove nothing while the old version
  * still prints more than usual, fails requests, or takes no jobs.
  */
-function attributeOutput(
-  before: Analysis,
-  window: CheckWindow,
-  settings: AnalysisSettings
-): Analysis {
-  const { usage, sample, context } = window
+function attributeOutput(before: Analysis, window: CheckWindow): Analysis {
+  const { usage, sample, context, settings } = window
   const results = usage
     ? before.outputs.map((one) => checkOutputRecovery(one, usage, settings))
     : []
   const [regressed] = results
-  if (regressed === undefined) return attribute(before, null, settings, context)
+  if (regressed === undefined) return attribute(before, null, window)
   const { recovery, check } = regressed
   const recent = addSamples(before.recent, sample)
-  const oldWorkers = before.oldWorkers && checkQueue(before.oldWorkers, window, settings)[0]
+  const oldWorkers = before.oldWorkers && checkQueue(before.oldWorkers, window)[0]
   const hasNoJobs = oldWorkers !== null && lacksJobs(oldWorkers, window)
   const isUnclear =
     before.state === 'verifying' &&
@@ -277,7 +260,7 @@ function attributeOutput(
   }
   if (recovery === 'recovered' && !isUnclear && isLateRecovery(analysis, settings))
     return judge(analysis, { oldVersion: 'unclear', course: 'ended' }, context)
-  return attribute(analysis, isUnclear ? null : recovery, settings, context)
+  return attribute(analysis, isUnclear ? null : recovery, window)
 }
 
 const promptComparisons = 5

@@ -4,7 +4,6 @@
  * The rate is compared with them about once per `watchWindowMs`, and several rises in a row count.
  */
 import { MINUTE } from '../../../../base/units.ts'
-import type { BlameSignal } from '../../../../blame/analysis-rows.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import {
   describeErrorRise,
@@ -12,34 +11,25 @@ import {
   loadOf,
   addUsage,
   noUsage,
-  type Usage
+  type Usage,
+  isComparisonDue
 } from '../../usage.ts'
 import * as json from '../../../../records/json-format.ts'
 
-/**
- * What a check counts.
- * - `errors`: ERROR lines, stack traces, and a queue library's reports of failed jobs.
- * - `exceptions`: the stack traces of a web process.
- * - `connections`: dropped connections.
- * - `words`: errors, and all other lines with a word such as "failed".
- */
-const outputKinds = ['errors', 'exceptions', 'connections', 'words'] as const
-type OutputKind = (typeof outputKinds)[number]
+/** What a check counts, with its signal in the table of blame and its name in messages. */
+export const outputKinds = {
+  /** ERROR lines, stack traces, and a queue library's reports of failed jobs. */
+  errors: { signal: 'error-lines', unit: 'errors' },
+  /** The stack traces of a web process. */
+  exceptions: { signal: 'error-lines', unit: 'exceptions' },
+  connections: { signal: 'connections', unit: 'dropped connections' },
+  /** Errors, and all other lines with a word such as "failed". */
+  words: { signal: 'failure-words', unit: 'lines about failures' }
+} as const
 
-export const outputSignals: Readonly<Record<OutputKind, BlameSignal>> = {
-  errors: 'error-lines',
-  exceptions: 'error-lines',
-  connections: 'connections',
-  words: 'failure-words'
-}
+const kinds = Object.keys(outputKinds) as readonly (keyof typeof outputKinds)[]
 
-const units: Readonly<Record<OutputKind, string>> = {
-  errors: 'errors',
-  exceptions: 'exceptions',
-  connections: 'dropped connections',
-  words: 'lines about failures'
-}
-
+/** How the old version treated WebSockets and connections of unknown protocols. */
 const heldFormat = json.struct({
   /** The most that were open at once. */
   open: json.count,
@@ -47,11 +37,8 @@ const heldFormat = json.struct({
   dropRate: json.number
 })
 
-/** How the old version treated WebSockets and connections of unknown protocols. */
-type HeldConnections = json.Infer<typeof heldFormat>
-
 export const outputFormat = json.struct({
-  kind: json.withDefault(json.oneOf(...outputKinds), 'errors'),
+  kind: json.withDefault(json.oneOf(...kinds), 'errors'),
   /** Whether the `start` process counts as a worker, because its requests are not measured. */
   includesMain: json.boolean,
   /** The old version's mean rate, and the highest rate that is normal for it. */
@@ -111,7 +98,7 @@ export function beginOutputChecks(
   const { durationMs, openStreams: open, droppedStreams } = whole
   const held = open < minOpen ? null : { open, dropRate: droppedStreams / durationMs }
   const applies = { errors: true, exceptions: !includesMain, connections: !!held, words: true }
-  return outputKinds
+  return kinds
     .filter((kind) => applies[kind])
     .map((kind) => {
       const source = { kind, includesMain }
@@ -140,7 +127,7 @@ export function restarted(
 function add(check: OutputCheck, usage: Usage): OutputCheck {
   return {
     ...check,
-    lines: check.lines + countedLines(check, usage) + unusualDrops(check.held, usage),
+    lines: check.lines + countedLines(check, usage) + unusualDrops(check, usage),
     requests: check.requests + usage.requests,
     durationMs: check.durationMs + usage.durationMs
   }
@@ -163,11 +150,6 @@ function rateOf({ lines, durationMs }: OutputCheck): number {
   return lines / durationMs
 }
 
-/** Timers are not exact, so a window that is a little short completes a comparison too. */
-function isComparisonDue({ durationMs }: OutputCheck, settings: AnalysisSettings): boolean {
-  return durationMs >= 0.9 * settings.watchWindowMs
-}
-
 /** Half a comparison is left out, so that warnings at the start cause one rise at most. */
 export function observeOutput(
   before: OutputCheck,
@@ -179,7 +161,7 @@ export function observeOutput(
   const window = add({ ...before, ...noCounts }, usage)
   const isHigh = rateOf(window) > limitOf(window, settings.watchWindowMs)
   const check = { ...(isStarting ? before : add(before, usage)), ageMs, isHigh }
-  if (!isComparisonDue(check, settings)) return check
+  if (!isComparisonDue(check, settings.watchWindowMs)) return check
   const isStartNoise =
     ageMs <= noisyStartMs(check, settings) &&
     rateOf(check) <= noisyStartSlack.rate * (check.noisyStart?.rate ?? 0)
@@ -231,7 +213,7 @@ export function checkOutputRecovery(
   settings: AnalysisSettings
 ): OutputRecovery {
   const added = { ...add(before, usage), ageMs: before.ageMs + usage.durationMs }
-  if (!isComparisonDue(added, settings))
+  if (!isComparisonDue(added, settings.watchWindowMs))
     return { check: added, recovery: null, isAboveLimit: false }
   const isAboveLimit = rateOf(added) > limitOf(added)
   const { ageMs, noisyStart } = added
@@ -247,7 +229,7 @@ export function checkOutputRecovery(
 }
 
 export function describeOutput({ usualRate, risenRate, kind }: OutputCheck): string {
-  return describeErrorRise(usualRate, risenRate, units[kind])
+  return describeErrorRise(usualRate, risenRate, outputKinds[kind].unit)
 }
 
 export function describeOutputRise(check: OutputCheck): string {
@@ -261,7 +243,7 @@ const heldShare = 1 / 4
 const dropRatio = 5
 
 /** Clients that have moved to another server do not count, since they do not try again here. */
-function unusualDrops(held: HeldConnections | null, usage: Usage): number {
+function unusualDrops({ held }: OutputCheck, usage: Usage): number {
   if (held === null || usage.openStreams >= heldShare * held.open) return 0
   const usual = dropRatio * held.dropRate * usage.durationMs
   return Math.max(0, Math.floor(usage.droppedStreams - usual))

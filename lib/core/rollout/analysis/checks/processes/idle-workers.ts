@@ -8,11 +8,10 @@ import * as json from '../../../../records/json-format.ts'
 import type { AppMeasurement } from '../../../../records/measurement.ts'
 import { mainProcess } from '../../../../records/ota-json/process-names.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
-import { recordBlock, type History } from '../../baseline.ts'
-import { figure } from '../../usage.ts'
+import { figure, isComparisonDue, mapFields } from '../../usage.ts'
+import { lowerMedian } from '../../../../base/collections.ts'
 
-export const activityFormat = json.struct({
-  durationMs: json.number,
+const measures = {
   /** The duration times the number of its instances. */
   instanceMs: json.number,
   cpuMs: json.number,
@@ -21,7 +20,9 @@ export const activityFormat = json.struct({
   lines: json.number,
   batchLines: json.withDefault(json.number, 0),
   errors: json.number
-})
+}
+
+export const activityFormat = json.struct({ durationMs: json.number, ...measures })
 
 /** What one worker did during some time. The counts are those of `WorkerCounts`. */
 export type Activity = json.Infer<typeof activityFormat>
@@ -29,10 +30,10 @@ export type Activity = json.Infer<typeof activityFormat>
 /** By name. A worker is left out for the time in which it was starting, or not running. */
 export type Activities = ReadonlyMap<string, Activity>
 
-type Measure = Exclude<keyof Activity, 'durationMs'>
+type Measure = keyof typeof measures
 
 /** A little less than the time between two readings, so that each begins a block. */
-const activityBlockMs = 25 * SECOND
+export const activityBlockMs = 25 * SECOND
 /** A shorter block says too little, and is added to the block before it. */
 const minBlockMs = 15 * SECOND
 /** The usual activity is the median of so many of the last blocks. */
@@ -69,16 +70,7 @@ const lineCpuMs = 2
 const maxHeartbeatBytes = 800
 
 function activityOf(durationMs: number, count: (measure: Measure) => number): Activity {
-  return {
-    durationMs,
-    instanceMs: count('instanceMs'),
-    cpuMs: count('cpuMs'),
-    readBytes: count('readBytes'),
-    waits: count('waits'),
-    lines: count('lines'),
-    batchLines: count('batchLines'),
-    errors: count('errors')
-  }
+  return { durationMs, ...mapFields(measures, count) }
 }
 
 export const noActivity = activityOf(0, () => 0)
@@ -112,19 +104,10 @@ export function activitiesBetween(
   return activities
 }
 
-export function recordActivities(
-  history: History<Activities>,
-  release: string,
-  activities: Activities,
-  nowMs: number
-): History<Activities> {
-  const merge = (earlier: Activities | null): Activities => {
-    const sums = new Map(earlier)
-    for (const [name, one] of activities)
-      sums.set(name, addActivity(sums.get(name) ?? noActivity, one))
-    return sums
-  }
-  return recordBlock(history, { release, fromMs: nowMs }, merge, activityBlockMs)
+export function addActivities(earlier: Activities | null, later: Activities): Activities {
+  const sums = new Map(earlier)
+  for (const [name, one] of later) sums.set(name, addActivity(sums.get(name) ?? noActivity, one))
+  return sums
 }
 
 /** One worker's blocks, oldest first. Empty if it has not been running lately. */
@@ -143,7 +126,7 @@ function blocksOf(history: readonly Activities[], name: string): readonly Activi
 function usualActivity(blocks: readonly Activity[]): Activity {
   return activityOf(SECOND, (measure) => {
     const rates = blocks.slice(-usualBlocks).map((block) => perSecond(block, measure))
-    return rates.toSorted((a, b) => a - b)[(rates.length - 1) >> 1] ?? 0
+    return lowerMedian(rates) ?? 0
   })
 }
 
@@ -313,6 +296,7 @@ interface ActivityWindow {
   readonly wholeMs: number
   readonly activities: Activities | undefined
   readonly hasOldWorkers: boolean
+  readonly settings: AnalysisSettings
 }
 
 /** A release may move jobs to another process, so CPU time far above the usual counts for all. */
@@ -327,19 +311,15 @@ function looksIdle({ usual }: ActivityCheck, { name, recent }: WatchedWorker): b
   return recent.durationMs > 0 && isIdle(recent, usual.get(name) ?? noActivity)
 }
 
-function addWindow(
-  check: ActivityCheck,
-  { wholeMs, activities = new Map() }: ActivityWindow,
-  settings: AnalysisSettings
-): ActivityCheck {
+function addWindow(check: ActivityCheck, window: ActivityWindow): ActivityCheck {
+  const { wholeMs, activities = new Map<string, Activity>(), settings } = window
   const watched = check.watched.map((before) => {
     const own = activities.get(before.name)
     if (own === undefined) return before
     const cpuMs = own.cpuMs + surplusCpuMs(check, activities)
     const worker = { ...before, recent: addActivity(before.recent, { ...own, cpuMs }) }
-    // Timers are not exact, so a window that is a little short completes a comparison too.
-    if (worker.recent.durationMs < 0.9 * comparisonMs(settings)) return worker
-    return endComparison(check, worker)
+    const isDue = isComparisonDue(worker.recent, comparisonMs(settings))
+    return isDue ? endComparison(check, worker) : worker
   })
   return { ...check, watched, ageMs: check.ageMs + wholeMs }
 }
@@ -370,15 +350,14 @@ function awaitsOldWorker(check: ActivityCheck, window: ActivityWindow): boolean 
 /** Null once no worker is left to watch. A queue that empties later says nothing about the release. */
 export function observeActivity(
   before: ActivityCheck,
-  window: ActivityWindow,
-  settings: AnalysisSettings
+  window: ActivityWindow
 ): ActivityCheck | null {
   if (awaitsOldWorker(before, window)) return restartedWorkers(before)
-  const check = addWindow(before, window, settings)
-  if (check.ageMs < Math.max(slowStartMs, settings.minWarmUpMs)) return check
+  const check = addWindow(before, window)
+  if (check.ageMs < Math.max(slowStartMs, window.settings.minWarmUpMs)) return check
   // The release may have removed a worker, or another node may run it now.
   const isGone = (name: string): boolean =>
-    check.ageMs >= settings.periodMs && window.activities?.has(name) !== true
+    check.ageMs >= window.settings.periodMs && window.activities?.has(name) !== true
   const watched = check.watched.filter((worker) => !takesJobs(worker) && !isGone(worker.name))
   return watched.length === 0 ? null : { ...check, watched }
 }
@@ -400,12 +379,11 @@ export function isIdlenessUndecided(check: ActivityCheck): boolean {
 /** Tells whether the old version has jobs after the rollback; null until that is known. */
 export function checkQueue(
   before: ActivityCheck,
-  window: ActivityWindow,
-  settings: AnalysisSettings
+  window: ActivityWindow
 ): readonly [ActivityCheck, 'busy' | 'empty' | null] {
-  const check = addWindow(before, window, settings)
+  const check = addWindow(before, window)
   if (check.watched.some(takesJobs)) return [check, 'busy']
-  const isOver = check.ageMs >= Math.max(slowStartMs, settings.periodMs)
+  const isOver = check.ageMs >= Math.max(slowStartMs, window.settings.periodMs)
   return [check, isOver || check.watched.every(({ idle }) => idle > 0) ? 'empty' : null]
 }
 

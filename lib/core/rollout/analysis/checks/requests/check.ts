@@ -13,9 +13,10 @@ import {
   attribute,
   attributeWithoutRollback,
   withFirstAnswer,
-  type Recovery
+  type Recovery,
+  awaitsOldVersion
 } from '../../attribution.ts'
-import { blameKindOf, goesBack, type AnalysisContext } from '../../blame.ts'
+import { blameKindOf, goesBack, type Conditions } from '../../blame.ts'
 import { isSameFinding } from '../../finding.ts'
 import { withOldVersion } from '../../replaced-version.ts'
 import { addSamples, emptySample, type Sample } from '../../sample.ts'
@@ -42,72 +43,46 @@ import { isClearlyWorse, minBadRequests } from './request-signals.ts'
 import { regressedSignal, signalsOf } from './signals.ts'
 import { describeRequestFinding } from './words.ts'
 
-function observe(analysis: Analysis, window: CheckWindow, settings: AnalysisSettings): Analysis {
-  return observeWindow(analysis, window, settings, window.context)
-}
-
 /** How a regression is followed and described, also after a gross failure. */
 export const requestRegressions: Omit<Regressions, 'isOwn'> = {
-  follow: observe,
+  follow: observeWindow,
   describe: describeRequestFinding
 }
 
-export const requestCheck: Check = { observe, isWatching: ({ watchMs }) => watchMs > 0 }
-
-export function observeWindow(
-  analysis: Analysis,
-  window: AnalysisWindow,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
-  const { state, watchMs } = analysis
-  if (state === 'measuring') return withFirstAnswer(measure(analysis, window, settings), context)
-  if (hasPassed(analysis))
-    return watchMs > 0 ? withFirstAnswer(watch(analysis, window, settings), context) : analysis
-  if (state === 'regressed') return observeWithoutRollback(analysis, window, settings, context)
-  const isRolledBack = state === 'verifying' || state === 'outage'
-  return isRolledBack ? observeOldVersion(analysis, window, settings, context) : analysis
+export const requestCheck: Check = {
+  observe: observeWindow,
+  isWatching: ({ watchMs }) => watchMs > 0
 }
 
-function observeOldVersion(
-  before: Analysis,
-  { old, durationMs }: AnalysisWindow,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
-  const control = addSamples(before.control, old)
-  const [analysis, recovery] = checkRecovery(
-    { ...before, control },
-    { sample: old, durationMs },
-    settings,
-    context
-  )
+type RequestWindow = AnalysisWindow & Conditions
+
+export function observeWindow(analysis: Analysis, window: RequestWindow): Analysis {
+  const { state, watchMs } = analysis
+  if (state === 'measuring') return withFirstAnswer(measure(analysis, window), window.context)
+  if (hasPassed(analysis))
+    return watchMs > 0 ? withFirstAnswer(watch(analysis, window), window.context) : analysis
+  if (state === 'regressed') return observeWithoutRollback(analysis, window)
+  return awaitsOldVersion(analysis) ? observeOldVersion(analysis, window) : analysis
+}
+
+function observeOldVersion(before: Analysis, window: RequestWindow): Analysis {
+  const control = addSamples(before.control, window.old)
+  const [analysis, recovery] = checkRecovery({ ...before, control }, window.old, window)
   // A migration can break the old version in another way than the outage did.
-  const isBroken = recovery === 'fails-otherwise' && context.hasReleaseCommand
-  const unclear = isBroken ? 'affected' : null
-  return attribute(analysis, recovery === 'fails-otherwise' ? unclear : recovery, settings, context)
+  const unclear = window.context.hasReleaseCommand ? 'affected' : null
+  return attribute(analysis, recovery === 'fails-otherwise' ? unclear : recovery, window)
 }
 
 /** Each recovery begins a new attempt. A regression that keeps coming back has not ended. */
-function observeWithoutRollback(
-  before: Analysis,
-  window: AnalysisWindow,
-  settings: AnalysisSettings,
-  context: AnalysisContext
-): Analysis {
-  const [analysis, recovery] = checkRecovery(
-    before,
-    { sample: window.new, durationMs: window.durationMs },
-    settings,
-    context
-  )
+function observeWithoutRollback(before: Analysis, window: RequestWindow): Analysis {
+  const [analysis, recovery] = checkRecovery(before, window.new, window)
   // Neither a rollback nor a question ends in a verdict, so their attempts need no limit.
   const isAsking = analysis.question !== null
   if (recovery !== 'recovered' || (isLastAttempt(analysis) && !isAsking))
-    return attributeWithoutRollback(analysis, null, settings, context)
-  const attempt = analysis.attempt + (context.isRollback || isAsking ? 0 : 1)
+    return attributeWithoutRollback(analysis, null, window)
+  const attempt = analysis.attempt + (window.context.isRollback || isAsking ? 0 : 1)
   const next = { ...analysis, attempt, lastingFinding: null }
-  return attributeWithoutRollback(next, recovery, settings, context)
+  return attributeWithoutRollback(next, recovery, window)
 }
 
 /**
@@ -134,9 +109,8 @@ export function failsOtherRequests(
  */
 function checkRecovery(
   before: Analysis,
-  { sample, durationMs }: { readonly sample: Sample; readonly durationMs: number },
-  settings: AnalysisSettings,
-  context: AnalysisContext
+  sample: Sample,
+  { durationMs, settings, context }: RequestWindow
 ): readonly [Analysis, Recovery | 'fails-otherwise'] {
   const analysis = { ...before, elapsedMs: before.elapsedMs + durationMs }
   const signal = regressedSignal(analysis, settings)
@@ -230,34 +204,21 @@ export const grossCheck: Check<json.Infer<typeof format>> = {
  * Acts on a gross failure that has lasted. `before` includes this window's failures, and `judged` also the
  * later checks' results, which are dropped while the node waits for another member to test the old version.
  */
-function answerGrossFailure(
-  before: Analysis,
-  judged: Analysis,
-  window: CheckWindow,
-  settings: AnalysisSettings
-): Analysis {
-  const failure = dueFailure(
-    before,
-    { ...window, hasRegressed: judged.state === 'regressed' },
-    settings
-  )
+function answerGrossFailure(before: Analysis, judged: Analysis, window: CheckWindow): Analysis {
+  const { settings } = window
+  const hasRegressed = judged.state === 'regressed'
+  const failure = dueFailure(before, window, hasRegressed)
   // Short outages add up to a regression on all members at once, which must take turns then too.
   const mayBecomeGross =
     isFailingGrossly(before, settings) ||
     (hasFreshFailures(before, settings) && window.durationMs > 2 * settings.windowMs)
-  if (
-    failure === null &&
-    judged.state === 'regressed' &&
-    before.gross?.isUnsteady &&
-    mayBecomeGross
-  )
-    return before
   if (failure === null) {
+    if (hasRegressed && before.gross?.isUnsteady && mayBecomeGross) return before
     if (!before.gross?.isWaiting) return withEndOfWatch(judged, settings)
-    return isFailingGrossly(before, settings) ? before : endWait(before, window.context, settings)
+    return isFailingGrossly(before, settings) ? before : endWait(before, window)
   }
   const found = waitingIf(false, withGrossFinding(before, failure, judged))
-  const context = withOldVersion(window.context, found, settings)
+  const context = withOldVersion(found, window)
   if (goesBack(found, context)) {
     // An outage that comes and goes is older than its present failure.
     const presentMs = before.ageMs - failure[1].onsetMs
@@ -274,7 +235,7 @@ function answerGrossFailure(
  * The failure has ended during the wait. If another member answers for it, the measurement begins
  * again: the windows before the wait would make it look worse for an hour.
  */
-function endWait(before: Analysis, context: AnalysisContext, settings: AnalysisSettings): Analysis {
+function endWait(before: Analysis, { settings, context }: Conditions): Analysis {
   const analysis = waitingIf(false, before)
   const hasTester = before.decidedBy !== choosingRow && context.members?.().isOpenNetwork === false
   return hasTester && before.state === 'measuring'

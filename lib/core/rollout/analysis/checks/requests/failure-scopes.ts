@@ -15,9 +15,9 @@ import {
   isUserRoute,
   lostOf,
   sumRoutes,
-  tallyOf,
   userTally,
-  type Sample
+  type Sample,
+  tallyOfRoutes
 } from '../../sample.ts'
 import {
   addTallies,
@@ -117,6 +117,8 @@ const shares = {
   withNewPaths: { least: 0.5, urgent: 0.5 }
 }
 
+export type Limits = Readonly<Record<'usual' | 'least' | 'urgent', number>>
+
 /** A plan can only widen these. */
 export const leastMargins: Margins = { ratio: 2, absolute: 0 }
 
@@ -129,19 +131,13 @@ export function limitsOf(
   scope: string,
   margins = leastMargins,
   mixShare = 0
-): Readonly<Record<'usual' | 'least' | 'urgent', number>> {
+): Limits {
   const usual = usualShare(tally)
   const own = shares[isPath(scope) ? 'path' : scope === allRoutes ? 'routes' : 'withNewPaths']
   const urgent = usual + (1 - usual) * own.urgent
-  const permitted = tolerated(
-    Math.max(mixShare, tally.failed / Math.max(1, tally.requests)),
-    margins
-  )
-  return {
-    usual,
-    least: Math.min(urgent, Math.max(usual + (1 - usual) * own.least, permitted)),
-    urgent
-  }
+  const share = Math.max(mixShare, tally.failed / Math.max(1, tally.requests))
+  const least = Math.max(usual + (1 - usual) * own.least, tolerated(share, margins))
+  return { usual, least: Math.min(urgent, least), urgent }
 }
 
 /** The errors beyond those that the baseline's version would have given. */
@@ -239,7 +235,7 @@ export function checkRollback(
   if (replaced !== undefined && (failsMost(old) || isAbove(old, all))) return { kind: 'works' }
   const failing = [allRoutes, ...served].flatMap((scope) => {
     const names = scope === allRoutes ? served : [scope]
-    const usual = names.reduce((sum, name) => addTallies(sum, tallyOf(before, name)), noTally)
+    const usual = tallyOfRoutes(before, names)
     const [now, latest] = [count(names, windows), count(names, windows.slice(-1))]
     const { least } = limitsOf(usual, scope)
     // Failures that have ended were those of a cold start.
@@ -269,7 +265,7 @@ export function isFleetFailing(
   return failsMost({ failed: failing.length, requests: nodes.length })
 }
 
-function failsMost({ failed, requests }: { failed: number; requests: number }): boolean {
+function failsMost({ failed, requests }: FailureCount): boolean {
   return 2 * failed > requests
 }
 

@@ -22,7 +22,8 @@ import {
   leastMargins,
   limitsOf,
   usualTally,
-  expectedErrors
+  expectedErrors,
+  type Limits
 } from './failure-scopes.ts'
 import {
   addSamples,
@@ -177,11 +178,8 @@ function withPolledRoutes(analysis: Analysis, { routes }: Sample): Analysis {
 }
 
 /** Adds a window of the release, which ends at `analysis.ageMs`. */
-export function followStreaks(
-  before: Analysis,
-  window: AnalysisWindow,
-  settings: AnalysisSettings
-): Analysis {
+export function followStreaks(before: Analysis, window: AnalysisWindow): Analysis {
+  const { settings } = window
   const analysis = withPolledRoutes(before, window.new)
   const { gross, ageMs } = analysis
   const served = withHangs(window.new, analysis)
@@ -253,16 +251,9 @@ function shareOf({ failed, requests } = noTally): number {
   return failed === 0 ? 0 : failed / requests
 }
 
-function limitsFor(
-  [scope, { expected, requests }]: ScopedStreak,
-  { baseline, gross }: Analysis
-): ReturnType<typeof limitsOf> {
-  return limitsOf(
-    usualTally(baseline, scope),
-    scope,
-    gross?.margins,
-    expected / Math.max(1, requests)
-  )
+function limitsFor([scope, streak]: ScopedStreak, { baseline, gross }: Analysis): Limits {
+  const mixShare = streak.expected / Math.max(1, streak.requests)
+  return limitsOf(usualTally(baseline, scope), scope, gross?.margins, mixShare)
 }
 
 /** From 0 to 1, by the share of failures. At half the urgency, a failure must last twice as long. */
@@ -314,13 +305,9 @@ function failuresOf({ failed, earlier }: Streak): number {
   return failed + earlier
 }
 
-function newFailuresOf([scope, streak]: ScopedStreak, { baseline }: Analysis): number {
-  return streak.earlier + addedErrors(streak, baseline, scope)
-}
-
 function isFailing([scope, streak]: ScopedStreak, failures: number, analysis: Analysis): boolean {
   const isBeyond = shareOf(streak) > limitsFor([scope, streak], analysis).least
-  return isBeyond && newFailuresOf([scope, streak], analysis) >= failures
+  return isBeyond && streak.earlier + addedErrors(streak, analysis.baseline, scope) >= failures
 }
 
 /** All routes first, and then a path, which can be named. */
@@ -344,8 +331,8 @@ function grossFailures(analysis: Analysis): readonly ScopedStreak[] {
  */
 export function dueFailure(
   analysis: Analysis,
-  { hasRegressed, isConfirmed }: AnalysisWindow & { readonly hasRegressed: boolean },
-  settings: AnalysisSettings
+  { isConfirmed, settings }: AnalysisWindow,
+  hasRegressed: boolean
 ): ScopedStreak | null {
   const { windowMs } = settings
   const isDue = ([scope, streak]: ScopedStreak): boolean => {

@@ -13,7 +13,8 @@ import {
   awaitsVerification,
   isVerified,
   type Analysis,
-  type AnalysisWindow
+  type AnalysisWindow,
+  unmeasured
 } from '../../analysis.ts'
 import {
   awaitsPeers,
@@ -65,21 +66,15 @@ const repairedShare = 0.95
  */
 const watchMarginFactor = 2
 const watchMaxLogRatio = 2.4
-const noEvidence: Analysis['evidence'] = new Map()
 
 /** Restarts the measurement without a split. */
 export function compareWithBaseline(analysis: Analysis, settings: AnalysisSettings): Analysis {
   const { baseline, gross } = analysis
   const cleared: Analysis = {
-    ...enter(analysis, 'measuring'),
+    ...analysis,
+    ...unmeasured,
     method: 'baseline',
-    warmedUpMs: null,
-    canary: emptySample,
-    control: emptySample,
-    evidence: noEvidence,
-    gross: gross && { ...gross, streaks: new Map(), isWaiting: false, found: null },
-    finding: null,
-    route: null
+    gross: gross && { ...gross, streaks: new Map(), isWaiting: false, found: null }
   }
   const canJudge =
     analysis.verification !== null ||
@@ -122,11 +117,8 @@ export function referenceOf({ method, control, baseline }: Analysis): Sample {
   return method === 'split' ? control : baseline
 }
 
-export function measure(
-  before: Analysis,
-  window: AnalysisWindow,
-  settings: AnalysisSettings
-): Analysis {
+export function measure(before: Analysis, window: AnalysisWindow): Analysis {
+  const { settings } = window
   const isSplit = before.method === 'split'
   // Keep-alive connections stay on the old version until it is drained, so the period starts then.
   if (!isSplit && window.old.requests > 0 && isEmpty(window.new)) return before
@@ -153,11 +145,10 @@ export function measure(
     canary: addSamples(current.canary, window.new),
     control: isSplit ? addSamples(current.control, window.old) : current.control
   }
-  const returned = isReturning && findRegression(sinceOnset(analysis), signals, window, settings)
+  const returned = isReturning && findRegression(sinceOnset(analysis), signals, window)
   if (returned && returned.finding && isSameFinding(returned.finding, analysis.repeats?.finding))
     return returned
-  const next =
-    findRegression(analysis, signals, window, settings) ?? conclude(analysis, signals, settings)
+  const next = findRegression(analysis, signals, window) ?? conclude(analysis, signals, settings)
   // A second attempt may pass only after it has run longer than the first did before it regressed.
   // Other changes, such as the move from a split to the baseline, need not wait.
   return hasPassed(next) && leftToOutlastMs(analysis) > 0 ? analysis : next
@@ -250,7 +241,7 @@ function addWindow(
     }
     if (value > floor) next = (next ?? new Map<string, number>()).set(signal.key, value)
   }
-  return next ?? noEvidence
+  return next ?? unmeasured.evidence
 }
 
 /**
@@ -260,8 +251,7 @@ function addWindow(
 function findRegression(
   analysis: Analysis,
   signals: readonly Signal[],
-  { isConfirmed }: AnalysisWindow,
-  settings: AnalysisSettings
+  { isConfirmed, settings }: AnalysisWindow
 ): Analysis | null {
   const { evidence } = analysis
   const { metrics, alpha } = settings
@@ -312,6 +302,15 @@ function conclude(
   settings: AnalysisSettings
 ): Analysis {
   const { elapsedMs, canary, windows } = analysis
+  const accept = (state: 'passed' | 'not-measured'): Analysis => {
+    const { watchMs } = settings
+    return {
+      ...enter(analysis, state),
+      evidence: unmeasured.evidence,
+      lastingFinding: null,
+      watchMs
+    }
+  }
   if (awaitsVerification(analysis)) return analysis
   if (isFailingGrossly(analysis, settings)) return analysis
   if (awaitsPeers(analysis) || awaitsReadings(analysis, settings)) return analysis
@@ -326,19 +325,14 @@ function conclude(
     return compareWithBaseline(analysis, settings)
   if (looksWorse && elapsedMs < settings.extendedMs) return analysis
   const measured = signals.filter(({ hasData }) => hasData(canary))
-  if (windows >= minWindows && isSufficient(measured, isRepair(analysis), settings)) {
-    return accept(analysis, 'passed', settings)
-  }
+  if (windows >= minWindows && isSufficient(measured, isRepair(analysis), settings))
+    return accept('passed')
   // A pass of the `verify` command or of the declared checks can stand in for traffic. When this attempt
   // repeats a regression in traffic, it does so only after a whole period without enough traffic.
-  const mayUsePass =
-    isVerified(analysis) ||
-    analysis.declared?.replacesTraffic === true ||
-    elapsedMs >= settings.periodMs
-  const hasPass = analysis.verification !== null || hasDeclaredPass(analysis)
-  if (hasPass && mayUsePass && isSufficient(measured, true, settings))
-    return accept(analysis, 'passed', settings)
   const isOver = elapsedMs >= settings.periodMs
+  const mayUsePass = isVerified(analysis) || analysis.declared?.replacesTraffic === true || isOver
+  const hasPass = analysis.verification !== null || hasDeclaredPass(analysis)
+  if (hasPass && mayUsePass && isSufficient(measured, true, settings)) return accept('passed')
   if (analysis.method === 'split')
     return isOver ? compareWithBaseline(analysis, settings) : analysis
   // Without a baseline, a few successes show that a gross failure has not returned.
@@ -353,7 +347,7 @@ function conclude(
       !wasBroken(analysis.baseline) &&
       !isRefuted) ||
     (isUntried && analysis.repeats?.finding.kind !== 'new-paths')
-  return mayGiveUp && !mustMeasureAgain ? accept(analysis, 'not-measured', settings) : analysis
+  return mayGiveUp && !mustMeasureAgain ? accept('not-measured') : analysis
 }
 
 /** Under a split, failures of both versions are no regression, but the release must not pass with them. */
@@ -373,14 +367,6 @@ function isRepair({ baseline, canary }: Analysis): boolean {
   return wasBroken(baseline) && good >= minRequests && good >= repairedShare * (good + bad)
 }
 
-function accept(
-  analysis: Analysis,
-  state: 'passed' | 'not-measured',
-  { watchMs }: AnalysisSettings
-): Analysis {
-  return { ...enter(analysis, state), evidence: noEvidence, lastingFinding: null, watchMs }
-}
-
 /**
  * A result from little traffic leaves part of the measurement to the watch, which keeps the normal
  * margins for a period, and beyond it while the version looks worse.
@@ -394,12 +380,8 @@ function isStillMeasuring(
 }
 
 /** Looks for a late regression in a version that has its result. */
-export function watch(
-  before: Analysis,
-  window: AnalysisWindow,
-  settings: AnalysisSettings
-): Analysis {
-  const { new: sample, durationMs } = window
+export function watch(before: Analysis, window: AnalysisWindow): Analysis {
+  const { new: sample, durationMs, settings } = window
   const slack = isStillMeasuring(before, settings) ? 1 : watchMarginFactor
   const signals = signalsFor(before.baseline, settings, slack)
   const windows = before.windows + 1
@@ -411,7 +393,7 @@ export function watch(
   const watchMs = Math.max(0, before.watchMs - durationMs)
   const analysis = { ...before, windows, evidence, recent, watchMs }
   if (isCalm) return analysis
-  return findRegression(sinceOnset(analysis), signals, window, settings) ?? analysis
+  return findRegression(sinceOnset(analysis), signals, window) ?? analysis
 }
 
 /** Whether even the whole period would bring too few requests for a measurement. */

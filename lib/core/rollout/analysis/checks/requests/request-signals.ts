@@ -5,7 +5,7 @@
  * kind has a signal for all routes together, and one with wider margins for each busy route.
  */
 import { unmatchedRoute, type RouteCounts } from '../../../../records/measurement.ts'
-import { minRequests } from '../../../plan/analysis-settings.ts'
+import { minRequests, type AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import { findingName, isSameFinding, type Finding } from '../../finding.ts'
 import {
   countAbove,
@@ -23,6 +23,7 @@ import {
 } from '../../sample.ts'
 import { isClearlyBeyond, upperBound, type LimitedShare } from '../../sequential-test.ts'
 import { addTallies, boundOf, isAbove, minRise, noTally } from '../../usual.ts'
+import { PPM } from '../../../../base/units.ts'
 
 export interface Signal {
   /** What it finds. */
@@ -62,7 +63,7 @@ export function tolerated(value: number, { ratio, absolute }: Margins): number {
 }
 
 /** Multiplies the tolerated increase. */
-export function widened({ ratio, absolute }: Margins, relative: number, times: number): Margins {
+function widened({ ratio, absolute }: Margins, relative: number, times: number): Margins {
   return { ratio: 1 + relative * (ratio - 1), absolute: times * absolute }
 }
 
@@ -108,11 +109,6 @@ export function signalFor(
   return finding ? signals.find((signal) => isSameFinding(finding, signal.finding)) : undefined
 }
 
-export interface RequestMargins {
-  readonly errors: Margins
-  readonly latency: Margins
-}
-
 /** How the requests of one route are counted. */
 interface Rule {
   readonly bad: (route: RouteCounts, durationMs: number) => number
@@ -135,6 +131,8 @@ interface Kind {
 
 type NamedRoute = readonly [name: string, counts: RouteCounts]
 type Counter = (route: RouteCounts) => number
+/** A share of requests, and how far it may rise. */
+type Rate = Pick<Rule, 'total' | 'margins'> & { readonly bad: Counter }
 
 /** The successes that a route needs for signals of its own. */
 const minOwnSuccesses = 10
@@ -154,29 +152,33 @@ const quantiles = [
 
 export function requestSignals(
   baseline: Sample,
-  margins: RequestMargins,
-  { ignoresNewRoutes = false } = {}
+  settings: AnalysisSettings,
+  slack: number
 ): readonly Signal[] {
   if (baseline.requests < minRequests) return []
+  const marginsOf = (perMille: number, absolute: number): Margins =>
+    widened({ ratio: perMille / 1_000, absolute }, slack, slack)
+  const errors = marginsOf(settings.errorRatio, settings.errorMarginPpm / PPM)
+  const latency = marginsOf(settings.latencyRatio, settings.latencyMarginMs)
   const all = [...baseline.routes]
   const working = all.filter(([, route]) => hasWorked(route))
   const unmatched = tallyOf(baseline, unmatchedRoute)
   // A path that always failed gets a route when a release makes some of its requests work.
   const hasBrokenPaths = unmatched.failed > minRise.share * unmatched.requests
   const kinds = [
-    errorKind(all, margins.errors),
-    refusalKind(working, baseline, margins.errors),
-    unansweredKind(working, margins.errors),
-    ...quantiles.map((spec) => latencyKind(working, spec, margins.latency))
+    errorKind(all, errors),
+    refusalKind(working, baseline, errors),
+    unansweredKind(working, errors),
+    ...quantiles.map((spec) => latencyKind(working, spec, latency))
   ]
+  // A route that the old files of a rollback lack can answer with 500 as well as with 404.
+  const ignoresNewRoutes = settings.ignoredKinds?.includes('refusals') === true || hasBrokenPaths
   return [
-    ...kinds.flatMap((kind) =>
-      hasPooledRules(kind) ? [pooledSignal(kind, ignoresNewRoutes || hasBrokenPaths)] : []
-    ),
+    ...kinds.filter(hasPooledRules).map((kind) => pooledSignal(kind, ignoresNewRoutes)),
     ...kinds.flatMap((kind) =>
       [...kind.single].map(([route, rule]) => routeSignal(kind, route, rule))
     ),
-    ...newPathSignals(baseline, margins.errors, hasBrokenPaths)
+    ...newPathSignals(baseline, errors, hasBrokenPaths)
   ]
 }
 
@@ -200,28 +202,29 @@ function newPathSignals(
 }
 
 const answered: Counter = ({ successes, failures }) => successes + failures
-const failed: Counter = ({ failures }) => failures
+
+function rateOf(key: 'failures' | 'refusals' | 'unanswered', margins: Margins): Rate {
+  return { bad: (route) => route[key], total: key === 'failures' ? answered : requestsOf, margins }
+}
 
 /** Requests for new and rare routes are held to the error rate of all routes. */
 function errorKind(all: readonly NamedRoute[], margins: Margins): Kind {
   const isKnown = ([, route]: NamedRoute): boolean => requestsOf(route) >= minOwnSuccesses
   const broken = all.filter((entry) => isKnown(entry) && !hasWorked(entry[1]))
   const others = all.filter((entry) => !broken.includes(entry))
-  const { rules, fallback } = pooledRateRules(others, failed, answered, margins)
-  const own = routeMargins(margins, 0.02)
+  const rate = rateOf('failures', margins)
+  const { rules, fallback } = pooledRateRules(others, rate)
   return {
     finding: { kind: 'errors' },
     duringWarmUp: 'gross',
     pooled: new Map([...rules, ...broken.map(([name]) => [name, null] as const)]),
     ...(fallback && { unlisted: fallback }),
-    single: singleRateRules(others, failed, answered, own)
+    single: singleRateRules(others, { ...rate, margins: routeMargins(margins, 0.02) })
   }
 }
 
-const refused: Counter = ({ refusals }) => refusals
-
 function refusalKind(working: readonly NamedRoute[], baseline: Sample, errors: Margins): Kind {
-  const margins = routeMargins(errors, 0.25)
+  const rate = rateOf('refusals', routeMargins(errors, 0.25))
   const unlessSteady = (rules: Kind['pooled']): ReadonlyMap<string, Rule> =>
     new Map(
       [...rules].flatMap(([name, rule]) => {
@@ -234,20 +237,18 @@ function refusalKind(working: readonly NamedRoute[], baseline: Sample, errors: M
   return {
     finding: { kind: 'refusals' },
     duringWarmUp: 'gross',
-    pooled: unlessSteady(pooledRateRules(working, refused, requestsOf, margins).rules),
-    single: unlessSteady(singleRateRules(working, refused, requestsOf, margins))
+    pooled: unlessSteady(pooledRateRules(working, rate).rules),
+    single: unlessSteady(singleRateRules(working, rate))
   }
 }
 
-const waited: Counter = ({ unanswered }) => unanswered
-
 function unansweredKind(working: readonly NamedRoute[], errors: Margins): Kind {
-  const margins = routeMargins(errors, 0.05)
+  const rate = rateOf('unanswered', routeMargins(errors, 0.05))
   return {
     finding: { kind: 'unanswered' },
     duringWarmUp: 'gross',
-    pooled: pooledRateRules(working, waited, requestsOf, margins).rules,
-    single: singleRateRules(working, waited, requestsOf, margins)
+    pooled: pooledRateRules(working, rate).rules,
+    single: singleRateRules(working, rate)
   }
 }
 
@@ -262,9 +263,7 @@ function routeMargins(errors: Margins, leastShare: number): Margins {
  */
 function pooledRateRules(
   entries: readonly NamedRoute[],
-  bad: Counter,
-  total: Counter,
-  margins: Margins
+  { bad, total, margins }: Rate
 ): { readonly rules: ReadonlyMap<string, Rule | null>; readonly fallback: Rule | null } {
   const users = entries
     .filter(([name, route]) => isUserRoute(name) && total(route) > 0)
@@ -290,12 +289,8 @@ function pooledRateRules(
   return { rules: new Map(rules), fallback: ruleAt(bound) }
 }
 
-function singleRateRules(
-  entries: readonly NamedRoute[],
-  bad: Counter,
-  total: Counter,
-  margins: Margins
-): ReadonlyMap<string, Rule> {
+function singleRateRules(entries: readonly NamedRoute[], rate: Rate): Kind['single'] {
+  const { bad, total, margins } = rate
   return new Map(
     entries
       .filter(([, route]) => route.successes >= minOwnSuccesses)
@@ -319,7 +314,6 @@ function capped(limit: number, rate: number, { absolute }: Margins): number {
   return Math.min(1, limit, rate + Math.max(absolute, maxLostShare) * (1 - rate))
 }
 
-const succeeded: Counter = ({ successes }) => successes
 const inHistogram: Counter = ({ latency }) => countFrom(latency, 0)
 
 /** A quantile is within its margins if at most 1 − quantile of the successes take longer. */
@@ -339,7 +333,7 @@ function latencyKind(
       const [usual, slow] = [cutoffAt(oldMs), cutoffAt(tolerated(oldMs, margins))]
       const rule: Rule = {
         bad: (counts) => countAbove(counts.latency, slow),
-        total: succeeded,
+        total: ({ successes }) => successes,
         limit: 1 - quantile,
         controlBad: (counts) => countAbove(counts.latency, usual),
         // The margins are already in the distance between the two cutoffs.

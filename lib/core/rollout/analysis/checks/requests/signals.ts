@@ -11,7 +11,6 @@ import {
   rateSignal,
   requestSignals,
   tolerated,
-  widened,
   type BadShare,
   type Signal
 } from './request-signals.ts'
@@ -25,13 +24,11 @@ import { isSameFinding, metricFinding } from '../../finding.ts'
 
 const minReadings = 12
 
-interface CacheEntry {
-  readonly settings: AnalysisSettings
-  readonly slack: number
-  readonly signals: readonly Signal[]
-}
-
-const cache = new WeakMap<Sample, CacheEntry>()
+/** The last result for each baseline. */
+const cache = new WeakMap<
+  Sample,
+  { settings: AnalysisSettings; slack: number; signals: readonly Signal[] }
+>()
 
 /** The signals for which the baseline has enough data. `slack` multiplies the margins of requests. */
 export function signalsFor(
@@ -41,17 +38,10 @@ export function signalsFor(
 ): readonly Signal[] {
   const cached = cache.get(baseline)
   if (cached?.settings === settings && cached.slack === slack) return cached.signals
-  const errors = { ratio: settings.errorRatio / 1_000, absolute: settings.errorMarginPpm / PPM }
-  const latency = { ratio: settings.latencyRatio / 1_000, absolute: settings.latencyMarginMs }
   const signals = [
-    ...requestSignals(
-      baseline,
-      {
-        errors: widened(errors, slack, slack),
-        latency: widened(latency, slack, slack)
-      },
-      settings
-    ).filter(({ finding }) => settings.ignoredKinds?.includes(blameKindOf(finding)) !== true),
+    ...requestSignals(baseline, settings, slack).filter(
+      ({ finding }) => settings.ignoredKinds?.includes(blameKindOf(finding)) !== true
+    ),
     ...settings.metrics
       .filter(({ name, denMin }) => readingsOf(baseline, name).count >= denMin)
       .map((spec) => metricSignal(baseline, spec, settings))

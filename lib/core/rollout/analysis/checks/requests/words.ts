@@ -24,6 +24,7 @@ import { isGrpcServerFault } from '../../../../records/grpc-status.ts'
 import { describeRegression, findingName, type Finding } from '../../finding.ts'
 import { figure } from '../../usage.ts'
 import type { FailureCount } from '../../usual.ts'
+import { meanOf } from '../declared/readings.ts'
 
 type Count = 'failures' | 'unanswered' | 'refusals'
 type Measure = { readonly name: string } & (
@@ -52,28 +53,19 @@ export function describeRequestFinding(analysis: Analysis, found: Finding, where
 /** The figures behind a regression, if the overall rates do not show it. */
 function figuresOf(analysis: Analysis, finding: Finding): readonly string[] {
   const { route, canary } = analysis
-  const both = (figureIn: (sample: Sample) => number | null, unit: string) =>
+  const both = (unit: string, figureIn: (sample: Sample) => number | null): readonly string[] =>
     describeChange([referenceOf(analysis), canary].map(figureIn), unit)
-  if (finding.kind === 'metric')
-    return both(
-      (one) => readingsOf(one, finding.name).sum / readingsOf(one, finding.name).count,
-      ''
-    )
+  if (finding.kind === 'metric') return both('', (one) => meanOf(readingsOf(one, finding.name)))
   if (finding.kind === 'new-paths' && route !== null)
     return [`a path that has never worked, ${countsOn(canary, route).failures} failed requests`]
-  if (finding.kind === 'new-paths') {
-    return both((one) => percent(tallyOf(one, unmatchedRoute)), '% of all requests')
-  }
+  if (finding.kind === 'new-paths')
+    return both('% of all requests', (one) => percent(tallyOf(one, unmatchedRoute)))
   const measure = measureOf(finding)
   const isInRates =
     finding.kind === 'latency' ? finding.percentile <= 95 : finding.kind === 'errors'
   if (measure === null || (isInRates && route === null)) return []
-  if ('quantile' in measure)
-    return both((one) => quantileMs(countsOn(one, route).latency, measure.quantile), 'ms')
-  return both(
-    (one) => (100 * countsOn(one, route)[measure.count]) / requestsOf(countsOn(one, route)),
-    '%'
-  )
+  const [unit, parts] = 'quantile' in measure ? ['ms', 1_000] : ['%', PPM / 100]
+  return both(unit, (one) => (figureOf(countsOn(one, route), measure) ?? NaN) / parts)
 }
 
 const percent = ({ failed, requests }: FailureCount): number => (100 * failed) / requests
