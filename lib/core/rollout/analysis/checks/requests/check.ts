@@ -217,7 +217,7 @@ function answerGrossFailure(before: Analysis, judged: Analysis, window: CheckWin
     if (!before.gross?.isWaiting) return withEndOfWatch(judged, settings)
     return isFailingGrossly(before, settings) ? before : endWait(before, window)
   }
-  const found = waitingIf(false, withGrossFinding(before, failure, judged))
+  const found = waitingIf(false, withGrossFinding(before, failure, judged, settings))
   const context = withOldVersion(found, window)
   if (goesBack(found, context)) {
     // An outage that comes and goes is older than its present failure.

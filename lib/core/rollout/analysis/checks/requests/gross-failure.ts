@@ -474,7 +474,8 @@ export function resemblesOutage(analysis: Analysis, settings: AnalysisSettings):
 export function withGrossFinding(
   before: Analysis,
   failure: ScopedStreak,
-  judged: Analysis
+  judged: Analysis,
+  { maxWarmUpMs }: AnalysisSettings
 ): Analysis {
   if (before.gross === null) return judged
   const [failing, { onsetMs }] = failure
@@ -492,8 +493,11 @@ export function withGrossFinding(
   if (judged.state === 'regressed' && !isNamed) return { ...judged, gross }
   const failed = sumRoutes([...sample.routes.values()].filter(({ failures }) => failures > 0))
   const kind = 2 * failed.unanswered > failed.failures ? 'unanswered' : 'errors'
+  const finding = { kind: isNewPath || scope === unmatchedRoute ? 'new-paths' : kind } as const
+  const isLasting = before.state === 'measuring' && before.ageMs - onsetMs > maxWarmUpMs
   return {
-    ...regress(before, { kind: isNewPath || scope === unmatchedRoute ? 'new-paths' : kind }),
+    ...regress(before, finding),
+    ...(isLasting && { lastingFinding: finding }),
     route: isPath(scope) ? scope : null,
     canary: isNewPath && isPath(scope) ? withRoute(sample, scope) : sample,
     control: emptySample,
