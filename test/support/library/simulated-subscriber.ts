@@ -18,27 +18,41 @@ import { SimulatedProcess, type Machine } from '../histories/updaters/machine.ts
 export const onePlan: Policy = compilePlan('small', { nodes: 1 })
 
 export class SimulatedSubscriber implements Machine {
-  readonly hub = new Hub(false)
+  readonly hub: Hub
   readonly disk = new MemoryDisk()
-  readonly random = new SeededRandom(1)
+  readonly random: SeededRandom
   readonly isOnline = true
   readonly isFull = false
   readonly events: SubscriptionEvent[] = []
   subscription!: Subscription
 
+  private constructor(hub: Hub, seed: number) {
+    this.hub = hub
+    this.random = new SeededRandom(seed)
+  }
+
   static async create(options: Partial<SubscribeOptions> = {}): Promise<SimulatedSubscriber> {
-    const program = new SimulatedSubscriber()
-    const { hub } = program
+    const hub = new Hub(false)
     hub.isShared = true
     await hub.boot()
-    const running = toZ32((await hub.release('good', onePlan)).id)
-    const own = { network: hub.join, folder: '/simulated/upswell', invite: hub.invite!, running }
-    const { subscriptionIo } = new SimulatedProcess(program)
-    program.subscription = openSubscription(subscriptionIo, { ...own, log: noop, ...options })
-    void program.#collect()
-    await program.subscription.ready()
-    await program.pass(5 * MINUTE)
-    return program
+    await hub.release('good', onePlan)
+    return await new SimulatedSubscriber(hub, 1).#open({ invite: hub.invite!, ...options })
+  }
+
+  /** Another program in the same network, without an invite. */
+  async addFollower(seed: number): Promise<SimulatedSubscriber> {
+    return await new SimulatedSubscriber(this.hub, seed).#open({})
+  }
+
+  async #open(options: Partial<SubscribeOptions>): Promise<this> {
+    const { join: network, versions } = this.hub
+    const own = { network, folder: '/simulated/upswell', running: toZ32(versions[0]!.id) }
+    const { subscriptionIo } = new SimulatedProcess(this)
+    this.subscription = openSubscription(subscriptionIo, { ...own, log: noop, ...options })
+    void this.#collect()
+    await this.subscription.ready()
+    await this.pass(5 * MINUTE)
+    return this
   }
 
   turns({ label }: Version): number {

@@ -26,6 +26,7 @@ import * as statements from '../../core/statements.ts'
 import { inviteText } from '../../library/invite-text.ts'
 import { encodeManifest, treeDigest } from '../../../../lib/core/artifact/manifest.ts'
 import { scanTree } from '../../../../lib/core/artifact/scan.ts'
+import type { findSuspenders } from '../../../../lib/core/rollout/progress/suspenders.ts'
 
 /** How a version behaves. `errors` fail half of its operations, instead of one in a hundred. */
 export type Quality =
@@ -67,6 +68,8 @@ export class Hub {
   /** Online installations hear of a report at once, and not only at their next decision. */
   pushesReports = false
   readonly listeners = new Set<() => void>()
+  /** The statuses of the members, as installations hear them. */
+  statuses: Parameters<typeof findSuspenders>[0] = []
   /** Runs in the middle of each download. */
   duringDownload: () => unknown = noop
   readonly #network: statements.TestNetwork

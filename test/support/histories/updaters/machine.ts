@@ -19,6 +19,7 @@ import type { GossipNetwork } from '../../../../lib/net/gossip/gossip-network.ts
 import type { MemoryDisk } from '../../core/memory-disk.ts'
 import type { Hub } from './hub.ts'
 import type { Artifact } from '../../../../lib/core/records/authority/release.ts'
+import { findSuspenders } from '../../../../lib/core/rollout/progress/suspenders.ts'
 
 const never = new Promise<never>(noop)
 const changes = new Set(['writeDurable', 'create', 'makeFolder', 'rename', 'remove', 'chmod'])
@@ -301,7 +302,11 @@ function gossipWithHub(
     status: {
       refresh: noop,
       flush: async () => false,
-      table: { countFollowers: () => 0, suspendersOf: () => [] }
+      table: {
+        countFollowers: () => 0,
+        suspendersOf: (id: Bytes, isForFollower?: boolean) =>
+          findSuspenders(hub.statuses, id, isForFollower)
+      }
     }
   }
 }
