@@ -33,7 +33,7 @@ import type { AnalysisView } from '../../../lib/core/rollout/analysis/types.ts'
 import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { blockReasonOf } from '../../../lib/core/rollout/analysis/checks/list.ts'
-import type { Usage } from '../../../lib/core/rollout/analysis/usage.ts'
+import { type Usage, noUsage } from '../../../lib/core/rollout/analysis/usage.ts'
 
 export const daemonFormat = canaryFormat({ attempt: 'record', id: 'handovers' })
 export const newRelease = 'n'.repeat(51) + 'y'
@@ -150,6 +150,8 @@ export class AnalysedNode {
     const served =
       sample ?? (scaled.length > 0 ? sampleBetween(null, counters, durationMs) : emptySample)
     const used = usage && {
+      ...noUsage,
+      ...usage,
       durationMs,
       requests: served.requests,
       cpuMs: times * (usage.cpuMs ?? 0),
@@ -159,7 +161,7 @@ export class AnalysedNode {
       processWordLines: times * (usage.processWordLines ?? 0),
       stackTraces: times * (usage.stackTraces ?? 0),
       droppedStreams: times * (usage.droppedStreams ?? 0),
-      openStreams: usage.openStreams ?? 0,
+
       memoryBytes: usage.memoryBytes ?? 5e7
     }
     const window = {
