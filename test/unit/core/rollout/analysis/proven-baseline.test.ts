@@ -24,7 +24,7 @@ import {
   route
 } from '../../../../support/core/analysis.ts'
 import { blockReasonOf } from '../../../../../lib/core/rollout/analysis/checks/list.ts'
-import type { Usage } from '../../../../../lib/core/rollout/analysis/usage.ts'
+import { type Usage, noUsage } from '../../../../../lib/core/rollout/analysis/usage.ts'
 import { observeWindow } from '../../../../../lib/core/rollout/analysis/checks/requests/check.ts'
 
 const windowMs = 10 * SECOND
@@ -56,9 +56,8 @@ function sampleOf({ home = 0, cart = 0, pay = 0, unmatched = 0 }: Shop) {
 }
 
 function usageOf({ errorLines = 0 }: Shop): Usage {
-  const lines = { errorLines, processErrorLines: errorLines, wordLines: 0, processWordLines: 0 }
-  const others = { stackTraces: 0, droppedStreams: 0, openStreams: 0, cpuMs: 0, memoryBytes: 5e7 }
-  return { durationMs: windowMs, requests: 200, ...lines, ...others }
+  const lines = { errorLines, processErrorLines: errorLines }
+  return { ...noUsage, durationMs: windowMs, requests: 200, memoryBytes: 5e7, ...lines }
 }
 
 class Server {
