@@ -234,7 +234,6 @@ export function recordSample(
     return calm === undefined ? recorded : change(index, { calm })
   }
   const earlier = partsOf(last)
-  const hasChanged: typeof isAbove = (a, b) => evidenceOfChange(a, b) >= partEvidence
   const isNew = differs(sample, earlier.at(-1) ?? sample, hasChanged)
   if (!isNew && last.parts === undefined) return recorded
   const parts = isNew ? [...earlier, join(null)] : [...earlier.slice(0, -1), join(earlier.at(-1))]
@@ -253,6 +252,8 @@ export function latestOf(parts: readonly Sample[], requests: number): Sample {
     emptySample
   )
 }
+
+const hasChanged: typeof isAbove = (a, b) => evidenceOfChange(a, b) >= partEvidence
 
 /** Whether the test holds for all routes together, or for one of them. */
 function differs(a: Sample, b: Sample, test: typeof isAbove): boolean {

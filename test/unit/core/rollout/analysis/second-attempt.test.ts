@@ -27,11 +27,12 @@ test('a regression that outlasts the warm-up is confirmed by a short second atte
   t.is(retried(slow).serve(clean).view.state, 'passed')
 })
 
+function servedMs(failures: number): number {
+  const bad = serving(40, failures)
+  return upgraded().serve(bad).nowMs + retried(bad).serve(bad).nowMs
+}
+
 test('a release that fails more requests does not serve for longer until its verdict', (t) => {
-  const servedMs = (failures: number): number => {
-    const bad = serving(40, failures)
-    return upgraded().serve(bad).nowMs + retried(bad).serve(bad).nowMs
-  }
   // Each attempt may need the longest warm-up, and a window to end it.
   const limitMs = Math.max(servedMs(8), 2 * (5 * MINUTE + 10 * SECOND))
   for (const failures of [10, 11, 12, 13, 14, 16, 20, 40, 80])
