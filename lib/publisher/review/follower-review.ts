@@ -73,7 +73,8 @@ export function reviewFollowers(facts: FollowerFacts): FollowerReview {
   const isSpread =
     (isPlanned && !isUrgent(policy, facts)) || countSpreadMs(total, policy, facts) > 0
   const who = total === 0 ? 'none known here; any' : `${total} known, which`
-  const text = `${who} ${total === 1 ? 'upgrades' : 'upgrade'} within ${formatDuration(durationMs)} after the members`
+  const when = durationMs === 0 ? 'directly' : `within ${formatDuration(durationMs)}`
+  const text = `${who} ${total === 1 ? 'upgrades' : 'upgrade'} ${when} after the members`
   if (!isSpread && total > fewFollowersMax)
     warnings.push(
       `this release is not spread, so ${total} followers restart at nearly the same time`
