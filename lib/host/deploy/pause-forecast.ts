@@ -46,6 +46,8 @@ export class PauseForecast {
     const { disk, home, writes } = this.#deps
     const spec = await readRunSpec(disk, home.runSpec(release))
     if (spec.listen.length === 0 || spec.argv.length === 0) return null
-    return competeForPort(spec, spec) || (await writes.applyTo(spec)).handover === 'exclusive'
+    // The stored spec has the verdict of its own upgrade, when the app's files may not have existed yet.
+    const next = spec.watchesWrites === true ? { ...spec, handover: 'overlap' as const } : spec
+    return competeForPort(spec, spec) || (await writes.applyTo(next)).handover === 'exclusive'
   }
 }

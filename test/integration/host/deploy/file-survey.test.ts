@@ -103,7 +103,10 @@ async function play(t: TestContext, row: Omit<Row, 'stops'>): Promise<OrdersNode
 
 for (const [name, row] of Object.entries(rows)) {
   test(`${row.stops === 'none' ? 'nothing' : `the ${row.stops} process`} stops first with ${name}`, async (t) => {
-    t.is(await stopsFirst(await play(t, row)), row.stops)
+    const node = await play(t, row)
+    t.is(await stopsFirst(node), row.stops)
+    const forecast = await node.host.daemon.deployer.readPause()
+    t.is(forecast?.stopsFirst, row.stops === 'web', 'the signers are told the same')
   })
 }
 
