@@ -24,7 +24,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
       [
         verification,
         "attribute(analysis, 'affected', run)",
-        "attribute(analysis, 'recovered', settings, context)"
+        "attribute(analysis, 'recovered', run)"
       ]
     ],
     search: 'verify'
