@@ -1,5 +1,5 @@
 /** The rows for problems and outlooks, each with its recommended command. `why` lists the other commands. */
-import { escapeText, formatTable, pluralize } from '../../core/base/format-text.ts'
+import { escapeText, pluralize } from '../../core/base/format-text.ts'
 import { isOtherChannel, serviceName, shownName } from '../../core/problems/wording.ts'
 import {
   distinctProblems,
@@ -8,8 +8,12 @@ import {
 } from '../../publisher/dashboard/page/wording.ts'
 import type { Outlook, Problem, Remedy } from '../../core/problems/problem.ts'
 
-/** A row without a label has the command for the row before it. */
-type Row = readonly [label: string, text: string]
+/** A row without a label continues the one before it, or has its command. */
+export type Row = readonly [label: string, text: string]
+
+export function labelled(label: string, texts: readonly string[]): Row[] {
+  return texts.map((text, index) => [index === 0 ? label : '', text])
+}
 
 const shownMax = 10
 
@@ -87,10 +91,6 @@ export function problemRows(all: readonly Problem[], options: RowOptions = {}): 
   })
   const more = problems.length - shown.length
   return more === 0 ? rows : [...rows, ['', `${pluralize(more, 'more problem')}; --json lists all`]]
-}
-
-export function problemLines(problems: readonly Problem[]): readonly string[] {
-  return formatTable(problemRows(problems))
 }
 
 function commandRows(remedy: Remedy | undefined, verb: string, { fleet }: RowOptions): Row[] {

@@ -114,13 +114,6 @@ export interface ChannelStatus {
   readonly nodeRows: readonly NodeRow[]
   /** What the channel's problems are computed from. */
   readonly facts: ChannelFacts
-  /** The channel's nodes, and those of them on this release. */
-  readonly nodes: number
-  readonly running: number
-  readonly halted: boolean
-  readonly completed: boolean
-  /** True if a quorum aborted the release. */
-  readonly aborted: boolean
   readonly brakes: Brakes
   /** Attestations per platform. */
   readonly attested: readonly Attestations[]
@@ -185,9 +178,8 @@ export class RolloutObserver {
   outcomeOf({ id, body }: KnownRelease): ObservedRollout['outcome'] {
     if (refusals(this.#authority.trustState, id).aborted.length > 0) return 'aborted'
     const hex = toHex(id)
-    const { trustState } = this.#authority
-    const fleet = { trustState, pool: this.#peer.pool, nowMs: this.#publisher.clock.wallMs() }
-    const facts = channelReleases(trustState, body.channel).find((other) => other.hex === hex)
+    const fleet = this.#fleet()
+    const facts = channelReleases(fleet.trustState, body.channel).find((other) => other.hex === hex)
     const outcome = facts === undefined ? null : outcomeOf('verdict', fleet, facts)
     if (outcome !== null) return outcome
     const decision = this.#decisions.get(body.channel)
@@ -202,11 +194,13 @@ export class RolloutObserver {
   }
 
   isFirst({ id, body }: KnownRelease): boolean {
-    const { trustState } = this.#authority
-    const fleet = { trustState, pool: this.#peer.pool, nowMs: this.#publisher.clock.wallMs() }
-    return channelReleases(trustState, body.channel).some(
-      (facts) => isFirstInstall(fleet, facts) && equal(facts.id, id)
-    )
+    const fleet = this.#fleet()
+    const releases = channelReleases(fleet.trustState, body.channel)
+    return releases.some((facts) => isFirstInstall(fleet, facts) && equal(facts.id, id))
+  }
+
+  #fleet(nowMs = this.#publisher.clock.wallMs()) {
+    return { trustState: this.#authority.trustState, pool: this.#peer.pool, nowMs }
   }
 
   /** Evaluates the channel's open rollout, or else its newest release. */
@@ -214,8 +208,7 @@ export class RolloutObserver {
     const { pool } = this.#peer
     const releases = channelReleases(this.#authority.trustState, channel)
     const before = this.#decisions.get(channel)?.memory ?? emptyMemory
-    const fleet = { trustState: this.#authority.trustState, pool, nowMs }
-    const input = this.#input(channel, followFleet(before, releases, fleet), nowMs)
+    const input = this.#input(channel, followFleet(before, releases, this.#fleet(nowMs)), nowMs)
     const decision = decide(input)
     this.#decisions.set(channel, decision)
     const { view, memory } = decision
@@ -257,17 +250,17 @@ export class RolloutObserver {
     const { atMs: nowMs } = list
     const evaluated = this.#evaluate(channel, nowMs)
     if (evaluated === null) return null
-    const { trustState } = this.#authority
-    const { pool } = this.#peer
+    const fleet = this.#fleet(nowMs)
+    const { trustState, pool } = fleet
     const { facts, view } = evaluated
     const { id, hex, known: release } = facts
     const { artifacts, policy, label } = release.body
-    const approvals = approvalsView({ pool, trustState, nowMs }, id)
+    const approvals = approvalsView(fleet, id)
     const nodeRows = list.nodes.filter((node) => (node.channel ?? channel) === channel)
     const observed: ObservedRollout = {
       release: toZ32(id),
       label: label || toShortZ32(id),
-      isFirst: isFirstInstall({ trustState, pool, nowMs }, facts),
+      isFirst: isFirstInstall(fleet, facts),
       isRollback: isCheckedRollback(policy),
       peers: list.peers,
       isRefused: list.isRefused,
@@ -285,7 +278,7 @@ export class RolloutObserver {
       scale: sampleScale(list)
     }
     const state = rolloutState(observed)
-    const inService = findInService({ trustState, pool, nowMs }, facts, observed, state)
+    const inService = findInService(fleet, facts, observed, state)
     const channelFacts = this.#channelFacts(observed, facts, inService?.release)
     const problems = listProblems({ channels: [channelFacts] })
     const isSpreading = state === 'completed' && !observed.isFirst && facts.widenTo === 0
@@ -311,11 +304,6 @@ export class RolloutObserver {
       progress,
       nodeRows,
       facts: channelFacts,
-      nodes: progress.nodes,
-      running: progress.running,
-      halted: state === 'halted' || state === 'aborted',
-      completed: state === 'completed',
-      aborted: state === 'aborted',
       brakes: pool.brakes(hex, nowMs),
       attested: artifacts.map((_, index) => pool.attestations(hex, index, nowMs)),
       attestNeed: Math.max(attestNeeded(trustState), policy.approvals.attest),
@@ -336,15 +324,13 @@ export class RolloutObserver {
       last === undefined ? -Infinity : last.release === inService ? last.sinceMs : nowMs
     this.#inService.set(channel, { release: inService, sinceMs })
     const { connectedForMs } = this.nodes
-    const { pool } = this.#peer
-    const { trustState } = this.#authority
+    const { trustState, pool, nowMs: wallMs } = this.#fleet()
     const retrying = pool.reporters(hex).filter(isRetrying)
-    const fleet = { trustState, trials: pool.trials, nowMs: this.#publisher.clock.wallMs() }
     return {
       channel,
-      nowMs: fleet.nowMs,
+      nowMs: wallMs,
       releases: releaseFacts(trustState, channel),
-      changes: changeFacts(fleet, channel),
+      changes: changeFacts({ trustState, trials: pool.trials, nowMs: wallMs }, channel),
       rollout: {
         release,
         outcome: outcome ?? (isFirst ? 'completed' : null),
@@ -396,11 +382,9 @@ export class RolloutObserver {
   }
 
   #input(channel: string, memory: RolloutMemory, nowMs: number): DecideInput {
-    const { gossip, pool } = this.#peer
+    const { gossip } = this.#peer
     return {
-      nowMs,
-      trustState: this.#authority.trustState,
-      pool,
+      ...this.#fleet(nowMs),
       self: {
         nodeKey: alloc(32),
         member: false,

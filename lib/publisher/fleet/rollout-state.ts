@@ -24,17 +24,13 @@ function awaitsPlannedSwitch(rollout: ObservedRollout): boolean {
   if (outcome !== null || isSuspended || hasFailed || rivals.length > 0) return false
   const online = rollout.nodes.filter(({ state }) => state !== 'offline')
   const others = online.filter((node) => node.release !== release)
-  const all = plannedNodes(rollout)
+  const all = rollout.nodes.filter(({ faults }) => faults?.plannedSwitch?.release === release)
   const planned = all.filter(({ faults }) => faults?.plannedSwitch?.state !== 'started').length
   const seemsStalled =
     view.phase === 'stalled' || all.some((node) => node.rollout?.phase === 'stalled')
   if (planned < all.length && seemsStalled) return true
   if (others.length === online.length) return planned > 0
   return planned > 0 && planned === others.length && view.canaries <= view.good
-}
-
-function plannedNodes({ nodes, release }: ObservedRollout): readonly NodeRow[] {
-  return nodes.filter(({ faults }) => faults?.plannedSwitch?.release === release)
 }
 
 /**
@@ -189,7 +185,7 @@ export function failedNodes({ nodes, release }: ObservedRollout): readonly NodeR
 export function rolloutState(rollout: ObservedRollout): RolloutState {
   const state = reportedState(rollout)
   if (state === 'completed' && hasFailedSince(rollout)) return 'failed'
-  if (isBlocked(rollout) && state !== 'completed' && state !== 'unknown') return 'stalled'
+  if (hasRival(rollout) && state !== 'completed' && state !== 'unknown') return 'stalled'
   if (state === 'stalled' && awaitsPlannedSwitch(rollout)) return 'hold'
   if (cannotBeInstalled(rollout, state)) return 'failed'
   if (state !== 'filling' && state !== 'baking') return state
@@ -242,7 +238,8 @@ export function awaitedMembers({ nodes, release, scale }: ObservedRollout): stri
   return blocked?.awaited ?? null
 }
 
-function isBlocked({ rivals = [], outcome }: ObservedRollout): boolean {
+/** Whether another release has its number, so that nodes install neither. */
+export function hasRival({ rivals = [], outcome }: ObservedRollout): boolean {
   return rivals.length > 0 && outcome === null
 }
 

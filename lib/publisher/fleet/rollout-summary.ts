@@ -21,6 +21,7 @@ import {
   describeShare,
   failedNodes,
   haltEvidence,
+  hasRival,
   isAdvancing,
   isPlanned,
   lacksMembers,
@@ -177,7 +178,7 @@ export function observedOutlook(
   state: RolloutState,
   channel: ChannelFacts
 ): Outlook | null {
-  const { release, label, view, problems = [], rivals = [], outcome, peers } = rollout
+  const { release, label, view, problems = [], peers } = rollout
   // The observer itself may be cut off, so it cannot tell.
   if (peers === 0) return null
   return outlookOf({
@@ -190,7 +191,7 @@ export function observedOutlook(
     isPlanned: isPlanned(rollout, state),
     lacksMembers: lacksMembers(rollout),
     ...(state === 'halted' && { haltEvidence: haltEvidence(view, rollout.shadows) }),
-    hasRival: rivals.length > 0 && outcome === null && state === 'stalled',
+    hasRival: hasRival(rollout) && state === 'stalled',
     awaitedMembers: awaitedMembers(rollout)
   })
 }

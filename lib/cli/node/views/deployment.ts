@@ -10,19 +10,13 @@ import type { ProcessRow } from '../../../daemon/processes/process-status.ts'
 import { describeInstances } from '../../shared/process-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import type { ParamsChange } from '../../../daemon/status/app-params.ts'
-
-/** A row without a name continues the one before it. */
-export type Row = readonly [name: string, text: string]
-
-export function namedRows(name: string, texts: readonly string[]): Row[] {
-  return texts.map((text, index) => [index === 0 ? name : '', text])
-}
+import { labelled, type Row } from '../../shared/problem-rows.ts'
 
 /** Formats the `status` rows for the app's isolation, limits, parameters and last shadow. */
 export function deploymentRows(view: DeploymentView): Row[] {
   const { user, limits, shadow, overridden, configFault = null } = view
   const main = view.isMainOff ? [`${mainProcess}: ${processStates.off}`] : []
-  const rows = namedRows('processes', [
+  const rows = labelled('processes', [
     ...main,
     ...(view.processes ?? []).flatMap((row) => [processText(row), ...runLines(row)])
   ])
@@ -39,12 +33,12 @@ export function deploymentRows(view: DeploymentView): Row[] {
   if (configFault !== null) {
     rows.push(['config', `not applied, the app uses the previous one: ${escapeText(configFault)}`])
   }
-  rows.push(...namedRows('changed', (view.written ?? []).map(escapeText)))
-  rows.push(...namedRows('data copy', (view.dataCopies ?? []).map(copyText)))
+  rows.push(...labelled('changed', (view.written ?? []).map(escapeText)))
+  rows.push(...labelled('data copy', (view.dataCopies ?? []).map(copyText)))
   if (view.releaseCommand !== undefined) {
     rows.push(['upgrade', `the release command is ${escapeText(view.releaseCommand)}`])
   }
-  rows.push(...namedRows('machine', uncleanStopLines(view)))
+  rows.push(...labelled('machine', uncleanStopLines(view)))
   for (const text of view.warnings ?? []) rows.push(['warning', escapeText(text)])
   if (view.unfollowedHook) rows.push(['hooks', unfollowedText(view.unfollowedHook)])
   if (overridden) rows.push(['command', 'overridden by the operator'])
@@ -59,8 +53,8 @@ export function deploymentRows(view: DeploymentView): Row[] {
   )
   return [
     ...rows,
-    ...namedRows('parameters', params),
-    ...namedRows('shadow', shadow.map(escapeText))
+    ...labelled('parameters', params),
+    ...labelled('shadow', shadow.map(escapeText))
   ]
 }
 

@@ -1,7 +1,7 @@
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
 import type { ReleaseDetails } from '../../../daemon/status/release-details.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import { namedRows, type Row } from './deployment.ts'
+import { labelled, type Row } from '../../shared/problem-rows.ts'
 
 const shownFilesMax = 10
 
@@ -13,7 +13,7 @@ export function formatReleaseDetails(details: ReleaseDetails, isLong: boolean): 
   )
   return formatTable([
     ['signed', `${formatTime(issuedMs)} by ${names.join(', ')}`],
-    ...namedRows('notes', notes === '' ? ['none'] : notes.split('\n').map(escapeText)),
+    ...labelled('notes', notes === '' ? ['none'] : notes.split('\n').map(escapeText)),
     ['files', folder === null ? 'not on this machine' : escapeText(folder)],
     ...(changes === null ? [] : changeRows(changes, isLong))
   ])
@@ -25,12 +25,12 @@ function changeRows(changes: NonNullable<ReleaseDetails['changes']>, isLong: boo
   const more = counts.added + counts.removed + counts.changed - shown.length
   const summary = `${pluralize(counts.changed, 'file')} changed, ${counts.added} added, ${counts.removed} removed`
   return [
-    ...namedRows('changes', [
+    ...labelled('changes', [
       `since ${escapeText(since.label || since.release.slice(0, 8))}: ${summary}`,
       ...shown.map(({ path, change }) => `  ${change.padEnd(7)} ${escapeText(path)}`),
       ...(more === 0 ? [] : [`  and ${more} more${isLong ? '' : '; --long lists them'}`])
     ]),
-    ...namedRows(
+    ...labelled(
       'settings',
       settings.map(({ path, from, to }) => escapeText(`${path}: ${from} → ${to}`))
     )

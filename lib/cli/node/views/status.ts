@@ -19,11 +19,11 @@ import { expiryWarning } from '../../../core/trust/queries/trust-dates.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/status/self-update-view.ts'
 import { probeFault, unreachableText } from '../../../core/records/node-faults.ts'
-import { leadingRows } from '../../shared/problem-rows.ts'
+import { labelled, leadingRows, type Row } from '../../shared/problem-rows.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'
 import { formatDownloadProgress } from './download-progress.ts'
 import { describeAlarm } from './alarms.ts'
-import { deploymentRows, namedRows, type Row } from './deployment.ts'
+import { deploymentRows } from './deployment.ts'
 import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 import { describeApprovalNeed } from '../../../core/rollout/eligibility/version-step.ts'
 import { describeVariables } from '../../../core/problems/wording.ts'
@@ -68,7 +68,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   if (view.machine !== undefined) rows.push(...deploymentRows(view.machine))
   if (view.self) rows.push(...selfUpdateRows(view.self))
   rows.push(...rolloutRows(view), ...analysisRows(view))
-  rows.push(...namedRows('judged by', checkTexts(view)))
+  rows.push(...labelled('judged by', checkTexts(view)))
   if (view.faults?.peerTest?.state === 'unreachable')
     rows.push(['peer tests', `${unreachableText}; that is normal, and the node upgrades untested`])
   if (view.queued) rows.push(['queued', formatQueuedRelease(view.queued)])
@@ -81,7 +81,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   for (const entry of view.quarantine)
     rows.push(['quarantine', quarantineText(entry, nowMs) + retryHint(entry, view)])
   const eras = view.eras.map((era) => formatEra(era, nowMs))
-  rows.push(...namedRows('eras', eras))
+  rows.push(...labelled('eras', eras))
   rows.push(['trust', trustLine(view, nowMs)])
   if (view.trust !== null) rows.push(['freshness', freshnessLine(view)])
   rows.push(['peers', peersText(view)])
@@ -121,8 +121,8 @@ function peersText({ peers, whyNoPeers }: NodeStatus): string {
 function levelRows(view: NodeStatus): Row[] {
   const level = levelText(view)
   return [
-    ...namedRows('level', level === null ? [] : [level]),
-    ...namedRows('approval', view.awaitsApproval ? [approvalText(view.awaitsApproval, view)] : [])
+    ...labelled('level', level === null ? [] : [level]),
+    ...labelled('approval', view.awaitsApproval ? [approvalText(view.awaitsApproval, view)] : [])
   ]
 }
 

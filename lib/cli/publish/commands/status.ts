@@ -6,6 +6,7 @@ import type { FleetSnapshot, RolloutSummary } from '../../../publisher/fleet/typ
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { unsupportedNodesWarning } from '../../../publisher/members/reported-version.ts'
 import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
+import { labelled } from '../../shared/problem-rows.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import {
   awaitingRequests,
@@ -15,7 +16,7 @@ import {
 } from '../cosigning/awaiting-requests.ts'
 import { requirePeers } from '../output/nodes.ts'
 import { layoutOf } from '../output/rollout-printer.ts'
-import { fleetLines, labelled, plainLayout, styled, type Row } from '../output/rollout-screen.ts'
+import { fleetLines, plainLayout, styled, type Row } from '../output/rollout-screen.ts'
 import { processLines } from '../output/processes.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'

@@ -69,7 +69,7 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
       const data = printer.print(rows, observer, list)
       if (flags.has('once')) return { data }
       for (const row of rows) {
-        if (!isOpenHalt(row) || prompted.has(toHex(row.release.id))) continue
+        if (row.state !== 'halted' || prompted.has(toHex(row.release.id))) continue
         prompted.add(toHex(row.release.id))
         // The question replaces the live view, and is about what that has shown.
         if (hasTerminal(context)) printer.end()
@@ -147,10 +147,6 @@ class StatusPrinter {
   end(): void {
     if (this.#view !== null && this.#context.out.isLive) this.#rollouts.end(this.#view)
   }
-}
-
-function isOpenHalt({ halted, aborted }: ChannelStatus): boolean {
-  return halted && !aborted
 }
 
 function hasTerminal({ terminal, out }: CommandContext): boolean {

@@ -13,7 +13,7 @@ import type {
   Tone
 } from '../../../publisher/fleet/types.ts'
 import { wrapText } from '../../shared/output.ts'
-import { isAdvisedBy, leadingRows, outlookRows, problemRows } from '../../shared/problem-rows.ts'
+import { isAdvisedBy, labelled, leadingRows, outlookRows, problemRows } from '../../shared/problem-rows.ts'
 import { countLine, followerLines } from './nodes.ts'
 import { timeLeftText } from './plan.ts'
 
@@ -103,10 +103,6 @@ export function styled(rows: readonly (readonly [string, string])[]): Row[] {
   })
 }
 
-export function labelled(label: string, texts: readonly string[]): Row[] {
-  return texts.map((text, index) => [index === 0 ? label : '', text])
-}
-
 /** Aligns the texts after the longest label of `aligned`, and wraps them. */
 export function formatRows(rows: readonly Row[], layout: Layout, aligned = rows): string[] {
   const indent = Math.max(...aligned.map(([label]) => label.length)) + 2
@@ -167,14 +163,8 @@ function progressBar(stages: readonly Stage[]): string {
   const timeOf = (weight: (stage: Stage) => number): number =>
     stages.reduce((sum, stage) => sum + stage.durationMs * weight(stage), 0)
   const done = timeOf(({ state, share = 0 }) => (state === 'done' ? 1 : share))
-  const filled = Math.floor(
-    (barWidth * done) /
-      Math.max(
-        1,
-        timeOf(() => 1)
-      )
-  )
-  return '█'.repeat(filled).padEnd(barWidth, '░')
+  const whole = timeOf(() => 1)
+  return '█'.repeat(Math.floor((barWidth * done) / Math.max(1, whole))).padEnd(barWidth, '░')
 }
 
 /** What has and has not been checked, and what the release has cost. */

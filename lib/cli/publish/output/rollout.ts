@@ -13,7 +13,7 @@ import { describeWaits } from '../../../core/rollout/state/wait.ts'
 
 /** A rollout for `--json`. */
 export function rolloutData(row: ChannelStatus) {
-  const { channel, release, view, nodes, running } = row
+  const { channel, release, view, progress } = row
   const { body, id } = release
   const { shadows, votes, endorsement } = row.approvals
   const { phase, stage, stages, widthPpm, canaries, controls, failures, good, e, waits } = view
@@ -21,19 +21,19 @@ export function rolloutData(row: ChannelStatus) {
     channel,
     release: id,
     label: body.label,
-    nodes,
-    running,
+    nodes: progress.nodes,
+    running: progress.running,
     state: row.state,
     summary: row.summary,
-    serving: row.progress.serving,
-    headline: row.progress.headline,
-    impact: row.progress.impact,
-    outlook: row.progress.outlook,
-    delay: row.progress.delay,
-    leftMs: row.progress.leftMs,
-    awaited: row.progress.awaited,
-    processes: row.progress.processes,
-    followers: row.progress.followers,
+    serving: progress.serving,
+    headline: progress.headline,
+    impact: progress.impact,
+    outlook: progress.outlook,
+    delay: progress.delay,
+    leftMs: progress.leftMs,
+    awaited: progress.awaited,
+    processes: progress.processes,
+    followers: progress.followers,
     phase,
     stage,
     stages,
@@ -57,13 +57,14 @@ export function rolloutData(row: ChannelStatus) {
     shadows: shadows && { ...shadows },
     votes: votes && { ...votes },
     endorsement: endorsement && { ...endorsement },
-    next: row.halted && !row.aborted ? abortCommand(row) : null
+    next: row.state === 'halted' ? abortCommand(row) : null
   }
 }
 
 /** `--json` prints a rollout again when this changes. It leaves out the times that count down. */
 export function rolloutDigest(context: CommandContext, row: ChannelStatus): string {
-  const { state, summary, nodes, running, view, progress } = row
+  const { state, summary, view, progress } = row
+  const { nodes, running } = progress
   const counts = [nodes, running, view.stage, view.canaries, view.good, view.failures]
   return JSON.stringify([state, summary, counts, progress.serving.text, approvalRows(context, row)])
 }

@@ -1,6 +1,7 @@
 import test from 'brittle'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
-import { problemLines } from '../../../../lib/cli/shared/problem-rows.ts'
+import { formatTable } from '../../../../lib/core/base/format-text.ts'
+import { problemRows } from '../../../../lib/cli/shared/problem-rows.ts'
 import type { ChannelFacts, NodeFacts } from '../../../../lib/core/problems/facts.ts'
 import { listProblems } from '../../../../lib/core/problems/list.ts'
 import { findServiceError } from '../../../../lib/daemon/status/service-error.ts'
@@ -19,7 +20,7 @@ function problemsOf(outcome: Outcome, ...nodes: readonly NodeFacts[]) {
   return listProblems({ channels: [{ channel: 'stable', releases, rollout, inService, nodes }] })
 }
 const shown = (outcome: Outcome, ...nodes: readonly NodeFacts[]) =>
-  problemLines(problemsOf(outcome, ...nodes)).filter((line) => /^problem/i.test(line))
+  formatTable(problemRows(problemsOf(outcome, ...nodes))).filter((line) => /^problem/i.test(line))
 const hasOutage = (outcome: Outcome, ...nodes: readonly NodeFacts[]) =>
   problemsOf(outcome, ...nodes).some(({ kind }) => kind === 'outage')
 

@@ -1,6 +1,7 @@
 /** The words for what a node adds to its faults. The histories check them against what happened. */
 import test from 'brittle'
-import { problemLines } from '../../../../lib/cli/shared/problem-rows.ts'
+import { formatTable } from '../../../../lib/core/base/format-text.ts'
+import { problemRows } from '../../../../lib/cli/shared/problem-rows.ts'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import type { ChannelFacts, NodeFacts } from '../../../../lib/core/problems/facts.ts'
 import { listProblems } from '../../../../lib/core/problems/list.ts'
@@ -17,7 +18,7 @@ const open = { release: 'two', outcome: null, retrying: new Set<string>() }
 
 function linesOf(node: NodeFacts, facts: Partial<ChannelFacts> = {}): readonly string[] {
   const channel = { channel: 'stable', releases, rollout: open, inService: null, nodes: [node] }
-  const lines = problemLines(listProblems({ channels: [{ ...channel, ...facts }] }))
+  const lines = formatTable(problemRows(listProblems({ channels: [{ ...channel, ...facts }] })))
   return lines.map((line) => line.trim().replace(/ +/g, ' '))
 }
 

@@ -1,7 +1,8 @@
 // Views of a server that runs several services, or a release with several processes.
 import test from 'brittle'
 import { countLine, serviceNames } from '../../../../lib/cli/publish/output/nodes.ts'
-import { problemLines } from '../../../../lib/cli/shared/problem-rows.ts'
+import { formatTable } from '../../../../lib/core/base/format-text.ts'
+import { problemRows } from '../../../../lib/cli/shared/problem-rows.ts'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import { listProblems } from '../../../../lib/core/problems/list.ts'
@@ -53,7 +54,7 @@ test('a problem names its channel and its process', (t) => {
     { name: 'x; reboot', state: 'crashing', dueMs: null, exit: 'exited with code 1' }
   ]
   const problems = problemsOf({ faults: { processes } }, 'mailer')
-  const lines = problemLines(problems)
+  const lines = formatTable(problemRows(problems))
   t.is(
     lines[0],
     'PROBLEM  a (mailer): process "x; reboot" of 1.0.0 keeps crashing: it exited with code 1'
