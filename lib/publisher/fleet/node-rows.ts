@@ -13,6 +13,7 @@ import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { graceMs, mayBeOver } from '../../core/problems/facts.ts'
 import { describeDisk, describeErrors, nameNodes } from '../../core/problems/wording.ts'
 import { describeProcessFault } from '../../core/problems/node.ts'
+import { runsRegression } from '../../core/problems/release.ts'
 import { checkNames, describeChecks, processesMax } from '../../core/records/process-checks.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import { describeReason } from '../../core/records/describe-reason.ts'
@@ -281,7 +282,9 @@ export function absenceOf(node: NodeRow): Absence | null {
   if (state === 'unknown' || unconfirmed === true) return 'unknown'
   if (state === 'offline' || lastState !== undefined) return 'offline'
   const hasApp = release !== null && faults?.app === undefined
-  return hasApp && state !== 'down' && state !== 'unhealthy' ? null : 'down'
+  // A node that keeps a release despite a finding reports itself as unhealthy, but still serves.
+  const failsProbe = state === 'unhealthy' && !runsRegression(node)
+  return hasApp && state !== 'down' && !failsProbe ? null : 'down'
 }
 
 export function isServing(node: NodeRow): boolean {

@@ -79,10 +79,8 @@ function stateOf(rollout: Rollout, node: NodeRow, isFailing: boolean): RowState 
   if (state === 'rolling-back') return 'rolling back'
   if (state === 'upgrading') return pace?.awaits?.kind === 'shadow' ? 'testing' : state
   if (node.release === null) return 'no app'
-  // A node that keeps a release despite a finding reports itself as unhealthy, but still serves.
-  if (absence === 'down' && node.reason?.findingKind === undefined)
-    return state === 'trial' && !isAppDown(node) ? 'upgrading' : absence
-  if (isFailing || absence === 'down') return 'failing'
+  if (absence === 'down') return state === 'trial' && !isAppDown(node) ? 'upgrading' : absence
+  if (isFailing) return 'failing'
   if (node.release === release)
     return outcome === null && pending?.has(node.key) === true ? 'measuring' : 'running'
   if (hasRun(node, release)) return 'rolled back'

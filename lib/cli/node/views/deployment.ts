@@ -51,11 +51,7 @@ export function deploymentRows(view: DeploymentView): Row[] {
   const params = Object.entries(view.params ?? {}).map(
     ([name, value]) => `${name} ${escapeText(showParam(value))}`
   )
-  return [
-    ...rows,
-    ...labelled('parameters', params),
-    ...labelled('shadow', shadow.map(escapeText))
-  ]
+  return [...rows, ...labelled('parameters', params), ...labelled('shadow', shadow.map(escapeText))]
 }
 
 const upgradeNames = {

@@ -13,7 +13,13 @@ import type {
   Tone
 } from '../../../publisher/fleet/types.ts'
 import { wrapText } from '../../shared/output.ts'
-import { isAdvisedBy, labelled, leadingRows, outlookRows, problemRows } from '../../shared/problem-rows.ts'
+import {
+  isAdvisedBy,
+  labelled,
+  leadingRows,
+  outlookRows,
+  problemRows
+} from '../../shared/problem-rows.ts'
 import { countLine, followerLines } from './nodes.ts'
 import { timeLeftText } from './plan.ts'
 

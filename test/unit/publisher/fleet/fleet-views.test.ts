@@ -4,7 +4,11 @@ import { countLine, nodeTable } from '../../../../lib/cli/publish/output/nodes.t
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
 import { planSentence, timeLeftText } from '../../../../lib/cli/publish/output/plan.ts'
 import { openMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
-import { buildNodeRows, combineRates } from '../../../../lib/publisher/fleet/node-rows.ts'
+import {
+  buildNodeRows,
+  combineRates,
+  isServing
+} from '../../../../lib/publisher/fleet/node-rows.ts'
 import {
   countedNodes,
   rolloutState,
@@ -115,6 +119,14 @@ test('a release that no node serves is not said to run on any', (t) => {
     const text = describe({ outcome, nodes })
     t.ok(text.includes('no node serves it now (installed on 1 offline and 1 without a'), text)
   }
+})
+
+test('a node that keeps a release despite a finding serves, unless its app is down', (t) => {
+  const reason = statusReason('HEALTH_FAILED', 'errors', { findingKind: 'measurement' })
+  const kept = makeRow('a', { release: 'two', state: 'unhealthy', reason })
+  const down = { ...kept, faults: { app: { health: 'unwell', forMs: 0 } } }
+  const probed = { ...kept, reason: statusReason('HEALTH_FAILED', 'its probes are failing') }
+  t.alike([kept, down, probed].map(isServing), [true, false, false])
 })
 
 test('the state is failed whenever --wait says so', (t) => {
