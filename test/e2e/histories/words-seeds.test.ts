@@ -40,6 +40,7 @@ for (const [seed, situation] of seeds) {
 const datedSeeds = [
   [30, 'a wrong secret is being undone on a canary that has rolled back'],
   [65, 'a migration breaks the old version soon after the first variables were set'],
+  [92, 'a node keeps a rollback despite a finding, and the outage is over'],
   [139, 'a wrong secret has just been undone'],
   [185, 'an outage begins ten minutes after the first variables were set'],
   [205, 'the nodes leave a harmful rollback, after a harmless change of variables'],
@@ -66,6 +67,7 @@ test("an operator's rollback that gets stuck is no failure of the release", slow
   const { violation, trace } = await playWords(drawIncidentWords(1296), { logsScreens: true })
   const text = trace.join('\n')
   t.is(violation, null)
-  t.ok(text.includes('completed, 1 rejected it') && text.includes('0 failures  1 rejection'))
-  t.absent(text.includes('it failed on this node'))
+  t.ok(text.includes('completed: 1 rejected it'))
+  t.ok(/server-\d +1\.0\.0 +rolled back .*an operator rolled it back/.test(text))
+  t.absent(/it failed on|2\.0\.0 (?:has )?failed/.test(text))
 })
