@@ -113,7 +113,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   'analysis-hang': {
     description: 'the canary analysis ignores unanswered requests',
     edits: [[signals, 'unansweredKind(working, errors),', '']],
-    search: 'analysis'
+    search: 'rare-hangs'
   },
   'analysis-tail': {
     description: 'the canary analysis compares only the median latency',
@@ -123,7 +123,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   'analysis-routes': {
     description: 'the canary analysis does not judge single routes',
     edits: [[signals, '[...kind.single]', '[]']],
-    search: 'analysis'
+    search: 'rare-hangs'
   },
   'analysis-warm-up': {
     description: 'a cold start counts against the release',
@@ -138,7 +138,7 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
   'new-path-errors': {
     description: 'server errors on paths that never worked do not count',
     edits: [[signals, 'if (requests < minRequests)', 'if (true)']],
-    search: 'clients'
+    search: 'scattered-errors'
   },
   'gross-needs-baseline': {
     description: 'only the statistical test finds a gross failure',

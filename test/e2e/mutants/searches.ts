@@ -4,7 +4,9 @@ import { playClients } from '../../support/core/client-verdicts.ts'
 import {
   playBadReleases,
   playLateRise,
-  playUsualErrors
+  playUsualErrors,
+  playRareHangs,
+  playScatteredErrors
 } from '../../support/core/failure-shares.ts'
 import { playDelays } from '../../support/core/rollout/delayed-fleet.ts'
 import { playWorker } from '../../support/core/workers.ts'
@@ -42,6 +44,8 @@ export const searches = {
   clients: async (seed: number) => playClients(seed).violation,
   shares: async (seed: number) => playBadReleases(seed),
   'late-rise': async (seed: number) => playLateRise(seed),
+  'rare-hangs': async (seed: number) => playRareHangs(seed),
+  'scattered-errors': async (seed: number) => playScatteredErrors(seed),
   'usual-errors': async (seed: number) => playUsualErrors(seed),
   'client-outages': async (seed: number) => playOutages(seed).violation,
   'cut-off': async (seed: number) => (await playCutOff(drawCutOffHistory(seed))).violation,

@@ -13,6 +13,8 @@ import {
 } from '../../../lib/core/variables/trial-analysis.ts'
 import { Draws, failureKinds, type Build, type Traffic } from './client-traffic.ts'
 import { ServingNode } from './serving-node.ts'
+import { unmatchedRoute } from '../../../lib/core/records/measurement.ts'
+import { AnalysedNode, route } from './analysis.ts'
 
 const shares = [0.02, 0.08, 0.2, 0.4, 0.55, 0.8, 1]
 const always = { fromMs: -Infinity, toMs: Infinity }
@@ -180,4 +182,22 @@ export function playLateRise(seed: number): string | null {
   }
   const { switches } = play(app, { broken: 0.035 })
   return switches.length > 1 ? null : `${JSON.stringify(app)}: a late rise in errors was not found`
+}
+
+/** Likewise, too few requests hang on one route. */
+export function playRareHangs(seed: number): string | null {
+  const traffic = { perSecond: 30, baseline: 3_000, failing: ['/orders'], onsetMs: 0 }
+  const app = { ...drawApp(seed), ...traffic, kind: 'hang' as const }
+  const { result } = play(app, { broken: 0.12 })
+  return result === 'failed' ? null : `${JSON.stringify(app)}: requests that hang were not found`
+}
+
+/** Likewise, a minority of the requests fail, on too many new paths to name one. */
+export function playScatteredErrors(seed: number): string | null {
+  const failures = new Draws(seed).oneOf([5, 10, 20, 40])
+  const home = { 'GET /': route(100) }
+  const routes = { ...home, [unmatchedRoute]: route(0, 40, { failures }) }
+  const node = new AnalysedNode({ isPaced: true }).serve({ routes: home }, 20 * MINUTE).upgrade()
+  const { finding } = node.serve({ routes }).analysis
+  return finding?.kind === 'new-paths' ? null : `${failures} errors on new paths were not found`
 }

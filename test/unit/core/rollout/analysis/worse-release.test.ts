@@ -6,7 +6,9 @@ import {
   playBadReleases,
   playLateRise,
   playPartialOutage,
-  playUsualErrors
+  playUsualErrors,
+  playRareHangs,
+  playScatteredErrors
 } from '../../../../support/core/failure-shares.ts'
 import { seedFor } from '../../../../support/publisher/simulation.ts'
 import { firstSeeds } from '../../../../support/seeds.ts'
@@ -38,6 +40,14 @@ test('an outage of any size does not fail a good release', (t) => {
 
 test('the watch finds a small late rise in errors under every plan', (t) => {
   t.alike(counterexamples(6, playLateRise), [])
+})
+
+test('a route on which one request in eight hangs is found under every plan', (t) => {
+  t.alike(counterexamples(4, playRareHangs), [])
+})
+
+test('so are errors that are scattered over many new paths', (t) => {
+  t.alike(counterexamples(6, playScatteredErrors), [])
 })
 
 test('long polls are no requests that hang, even without a baseline', (t) => {
