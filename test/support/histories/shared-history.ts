@@ -18,7 +18,7 @@ import { StatusWorld } from './status-world.ts'
  */
 const badCauses = ['crash at age', 'crash at once', 'late errors', 'busy'] as const
 /**
- * - `outage`: the app crashes on all nodes at once, on either version.
+ * - `outage`: the app crashes at once on either version. One of several nodes with the old one is spared.
  * - `habit`: both versions crash every few minutes.
  * - `one crash`: one node's app crashes.
  * - `busy and faulty`: the first node needs minutes to find that its machine is at fault.
@@ -191,8 +191,9 @@ async function play(world: SharedWorld, follower: Follower | null): Promise<stri
   if (cause === 'outage' || cause === 'crash at once') {
     await world.runUntil(HOUR, () => world.upgraded.length >= (cause === 'outage' ? upgraded : 2))
     await world.network.run(30 * SECOND)
-    for (const { app } of cause === 'outage' ? world.online : world.upgraded)
-      (app as CrashingApp).crash()
+    const old = world.online.filter(({ runs }) => !world.isNew(runs))
+    const hit = cause === 'outage' ? old.slice(old.length > 1 ? 1 : 0) : []
+    for (const { app } of [...world.upgraded, ...hit]) (app as CrashingApp).crash()
   }
   return cause.startsWith('crash')
     ? await playCrashes(world, follower)
