@@ -197,12 +197,15 @@ export function rolloutState(rollout: ObservedRollout): RolloutState {
   return isSuspended || (state === 'filling' && heldNodes(rollout).length > 0) ? 'hold' : state
 }
 
-/** Nodes without an app take no part in a rollout, so it has no other end if they are all there is. */
+/**
+ * Nodes without an app take no part in a rollout, so it has no other end if they are all there is. A release
+ * that runs on some node has not failed because another cannot install it.
+ */
 function cannotBeInstalled(rollout: ObservedRollout, state: RolloutState): boolean {
   const isOpen =
     rollout.outcome === null && !['stalled', 'completed', 'halted', 'ended'].includes(state)
   const areEmpty = rollout.nodes.every((node) => node.release === null || node.state === 'offline')
-  return (state === 'installing' || (isOpen && areEmpty)) && failedNodes(rollout).length > 0
+  return isOpen && areEmpty && failedNodes(rollout).length > 0
 }
 
 /** The members that have crashed with the release at once, if that has cost their cluster its quorum. */

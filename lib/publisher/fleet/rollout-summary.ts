@@ -133,6 +133,7 @@ function symptomOf({ kind, figure }: Problem, { reason, faults }: NodeRow): stri
   if (finding !== undefined || faults?.finding !== undefined) return 'worse measurements'
   if (faults?.unexplained !== undefined) return 'a crash or an unhealthy app'
   if (kind !== 'failed') return null
+  if (reason?.code === 'MIGRATION_FAILED') return 'a failed migration or release command'
   return reason?.code === 'CRASH_LOOP' || reason?.exitCode ? 'crashes' : 'a failure'
 }
 

@@ -234,6 +234,8 @@ function rolloutResult(
   const target = toZ32(release.id)
   const nodes = countedNodes(status.nodeRows).filter((node) => node.target === target)
   if (release.body.policy.mode.level === 'notify') return nodes.length > 0 ? 'announced' : null
+  // The others may run a first release, but it has not reached every node.
+  if (state === 'installing' && nodes.some((node) => node.state === 'failed')) return 'failed'
   return state === 'stalled' && status.stateAgeMs >= stallConfirmMs ? state : null
 }
 

@@ -135,8 +135,10 @@ function servingRow(view: FleetView): Row {
   const isSample = view.sample && rows.length === all.length
   const states = tally(rows.map(({ state }) => state)).map(([state, count]) => `${count} ${state}`)
   const revoked = all.filter((node) => node.revoked === true).length
+  // Programs with the library count only while they are online.
+  const share = nodes === 0 ? `${pluralize(rows.length, 'node')}, none` : `${serving} of ${nodes}`
   const text = [
-    `${isSample ? 'about ' : ''}${serving} of ${nodes} serving`,
+    `${isSample ? 'about ' : ''}${share} serving`,
     servers < rows.length ? `, on ${pluralize(servers, 'server')}` : '',
     `${isSample ? `; in a random sample of ${rows.length}` : ''}: ${states.join(', ')}`,
     revoked > 0 ? `; not counted: ${revoked} revoked` : ''

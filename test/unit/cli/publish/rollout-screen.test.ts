@@ -70,6 +70,12 @@ test('a large fleet lists its canaries and exceptions, and counts the others', (
   t.alike(names, ['NODE', 'web-199', 'web-200', 'and 198 more nodes'])
 })
 
+test('programs that are all closed are counted, and are no alarm', (t) => {
+  const view = viewOf(6, 0, { kind: 'library', state: 'offline', lastState: 'running' })
+  const [first] = fleetLines(view, plainLayout, () => [])
+  t.is(first?.replace(/ +/, ' '), 'nodes 6 nodes, none serving: 6 offline')
+})
+
 test('nodes that do not serve come first in the view, and show no old figures', (t) => {
   const gone = { state: 'offline', lastState: 'running', departure: 'stopped' } as const
   const view = viewOf(2, 0, gone)

@@ -129,9 +129,13 @@ test('a node that keeps a release despite a finding serves, unless its app is do
   t.alike([kept, down, probed].map(isServing), [true, false, false])
 })
 
-test('the state is failed whenever --wait says so', (t) => {
+test('a release has failed if it runs nowhere after a failed install, or has cost the quorum', (t) => {
   const failed = makeRow('b', { release: null, target: 'two', state: 'failed' })
-  t.is(first(makeRow('a', { release: 'two', state: 'running' }), failed), 'failed')
+  t.is(
+    first(makeRow('a', { release: 'two', state: 'running' }), failed),
+    'installing',
+    'one new server fails no release'
+  )
   t.is(stateOf({ nodes: [failed] }), 'failed', 'no node has an app to roll it out on')
   t.not(stateOf({ nodes: [failed, makeRow('a')] }), 'failed')
   const afterCrashes = (release: string, member: boolean) => {

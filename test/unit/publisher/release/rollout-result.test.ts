@@ -48,6 +48,12 @@ test('a completed release whose crashes have cost the quorum is no success', (t)
   t.ok(message.endsWith('is installed, but has crashed on 3 members at once'), message)
 })
 
+test('a first release that one node cannot install is no success', (t) => {
+  const failed = makeRow('a', { release: null, target: toZ32(release.id), state: 'failed' })
+  t.is(verdict({ state: 'installing', nodeRows: [failed] })?.result, 'failed')
+  t.is(verdict({ state: 'installing', nodeRows: [{ ...failed, state: 'downloading' }] }), null)
+})
+
 test('a stall is returned with its reason once it has lasted', (t) => {
   t.is(verdict({ stateAgeMs: 1_000 }), null)
   const { result, code, message = '', summary } = verdict({}) ?? {}
