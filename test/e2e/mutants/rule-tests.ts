@@ -44,7 +44,7 @@ export const ruleTests: Readonly<Record<keyof Rules, readonly [file: string, tit
   ],
   unreportedSpreadMs: [
     'unit/core/rollout/progress/mirror-only',
-    'a plan for one node that is explicit, or names the node, is not delayed'
+    'if nobody reports, mirror nodes install a release at different times'
   ],
   knowsMembers: [
     'unit/core/rollout/open-hold',
