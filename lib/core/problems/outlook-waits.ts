@@ -177,6 +177,12 @@ export function findCourse(facts: OutlookFacts): Course {
   }
   if (problemsWith(facts, 'canary').length > 0)
     return waitFor('members', 'the members that have become unavailable', waitingMs)
+  // No canary passes, and no further member stops, while one does no work on the release.
+  const idle = nodes.filter((node) => node.release === release && node.faults?.stalled)
+  if (idle.length > 0) {
+    const forMs = longest(({ faults }) => faults?.stalled?.forMs)
+    return waitFor('members', `${listNames(idle, nodes)} to do work again`, forMs)
+  }
   const judging = findJudging(facts)
   if (judging !== null) return judging
   const obstacle = waitOfKind(view.waits, 'finding', 'unpassed')

@@ -486,3 +486,13 @@ test("a quick chain's hotfix goes on within about a minute, unless it stalls", a
     t.ok(stalledMs >= 5 * MINUTE, `${gapMs}, stalled: ${stalledMs}`)
   }
 })
+
+test('the last rise of a quick chain is now between windows, and that of a stalled one is not', async (t) => {
+  const fleet = fleetOf(blocks(2, stallsLater))
+  await fleet.rollOutInQueue(4 * MINUTE)
+  const pausesMs = new Set<number | null | undefined>()
+  for (let step = 0; step < 12; step++, await fleet.run(10 * SECOND))
+    pausesMs.add(fleet.members[2]!.progress?.sinceRiseMs)
+  t.alike([...pausesMs], [0])
+  t.ok(fleet.canary.progress!.sinceRiseMs! > MINUTE, `${fleet.canary.progress?.sinceRiseMs}`)
+})

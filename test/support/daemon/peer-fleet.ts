@@ -164,6 +164,11 @@ export class Member {
     return this.store.canary.attempt?.analysis
   }
 
+  /** What its status says of the reading. */
+  get progress(): ReturnType<PeerChecks['progress']> {
+    return this.#checks.progress(this.#running)
+  }
+
   get rollbacks(): number {
     return this.findings.length
   }

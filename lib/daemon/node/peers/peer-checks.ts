@@ -157,11 +157,15 @@ export class PeerChecks {
     const movement = reading && this.#deps.store.canary.movements?.get(reading.name)
     if (reading === undefined || movement === undefined) return null
     const isGauge = reading.source === 'gauge'
-    const last = (isGauge ? movement.asGauge : movement.asCounter).list.at(-1)
+    const { list, pauseMs } = isGauge ? movement.asGauge : movement.asCounter
+    const last = list.at(-1)
+    // Windows can be minutes apart, and a reading that rose in the last one has shown no pause.
+    const isRising = pauseMs === 0 && last && movement.seenMs - last.atMs <= last.gapMs
+    const sinceMs = last ? Math.max(0, Math.round(this.#deps.clock.wallMs() - last.atMs)) : null
     const isShared = isGauge && reading.progress === true && movement.value >= 0
     return {
       value: isShared ? Math.min(Number.MAX_SAFE_INTEGER, Math.round(movement.value)) : null,
-      sinceRiseMs: last ? Math.max(0, Math.round(this.#deps.clock.wallMs() - last.atMs)) : null
+      sinceRiseMs: isRising ? 0 : sinceMs
     }
   }
 

@@ -63,6 +63,15 @@ test('the usual course names the awaited nodes', (t) => {
   t.alike(say({ state: 'hold', nodes: [closed] }), goesOn('the next maintenance window of a'))
 })
 
+test('a member that does no work on the release is what the rollout waits for', (t) => {
+  const idle = makeRow('b', {
+    release: 'two',
+    faults: { stalled: { name: 'height', forMs: MINUTE } }
+  })
+  const [text] = say({ nodes: [canary(), idle], canaries: 2, good: 1, next: nextStep('report') })
+  t.ok(text?.startsWith('v2 waits for b to do work again'), text)
+})
+
 test('a rollout goes on by itself only on nodes that can, and without a later approval', (t) => {
   const usual = { nodes: [canary(), makeRow('b')], canaries: 1, next: nextStep('report') }
   const errors = { outcome: 'failed', count: 9, requests: 90, spanMs: MINUTE, usualPpm: 0 }
