@@ -224,7 +224,10 @@ export function usualProgress(
   const meanMs = list.reduce((sum, { gapMs }) => sum + gapMs, 0) / Math.max(1, list.length)
   const guessed = isGauge ? gaugeKind(movement, rises) : counterKind(rises)
   const declared = list.length > 0 ? 'rising' : 'unproven'
-  const found = isDeclared ? declared : guessed
+  const recorded = isDeclared ? declared : guessed
+  // The record of rises can be shorter than the stored blocks.
+  const found =
+    recorded === 'unproven' && hasAlwaysRisen(blocks, name, isGauge) ? 'rising' : recorded
   if (found === null) return null
   const kind = found === 'rising' && meanMs > slowestGapMs ? 'unproven' : found
   const gapMs = Math.min(meanMs, maxGapMs, gapFromRegularity(meansOf(blocks, name), isGauge))
