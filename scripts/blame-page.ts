@@ -7,7 +7,10 @@ import * as otherRows from '../lib/core/blame/other-rows.ts'
 import { processRows, machineRows } from '../lib/core/blame/process-rows.ts'
 import { worseReadingRows } from '../lib/core/rollout/analysis/checks/declared/observe.ts'
 import { releaseCommandRows } from '../lib/core/blame/release-command-rows.ts'
-import { standstillRows } from '../lib/core/rollout/analysis/checks/declared/standstill.ts'
+import {
+  missingRiseRows,
+  standstillRows
+} from '../lib/core/rollout/analysis/checks/declared/standstill.ts'
 import { turnRows } from '../lib/core/blame/turn-rows.ts'
 import { code, table, type Row } from './markdown.ts'
 
@@ -78,6 +81,8 @@ export function blamePage(describe: Describe): Row {
     '### A standstill of all nodes',
     'These rows apply while the new version serves. Only `continue` lets the rollout go on.',
     ...section(standstillRows, 'StandstillFacts', describe),
+    '### A reading that has yet to rise',
+    ...section(missingRiseRows, 'MissingRiseFacts', describe),
     '### A reading that is worse',
     ...section(worseReadingRows, 'WorseReadingFacts', describe),
     '### Several members with one symptom',

@@ -6,7 +6,10 @@ import * as otherRows from '../../../lib/core/blame/other-rows.ts'
 import { processRows, machineRows } from '../../../lib/core/blame/process-rows.ts'
 import { worseReadingRows } from '../../../lib/core/rollout/analysis/checks/declared/observe.ts'
 import { releaseCommandRows } from '../../../lib/core/blame/release-command-rows.ts'
-import { standstillRows } from '../../../lib/core/rollout/analysis/checks/declared/standstill.ts'
+import {
+  missingRiseRows,
+  standstillRows
+} from '../../../lib/core/rollout/analysis/checks/declared/standstill.ts'
 import { turnRows } from '../../../lib/core/blame/turn-rows.ts'
 
 export interface Row {
@@ -24,6 +27,7 @@ export const tables: readonly (readonly Row[])[] = [
   cutOffRows,
   worseReadingRows,
   turnRows,
+  missingRiseRows,
   releaseCommandRows,
   ...Object.values(otherRows)
 ]

@@ -115,6 +115,9 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ isLasting: false }, 'standstill-unexplained'],
     [{ oldVersion: 'stands-still' }, 'standstill-unexplained']
   ],
+  'rise-awaited': [{ began: 'before-upgrades' }, { rollout: 'widened' }, { isExempt: true }].map(
+    (change) => [change, 'rise-not-awaited']
+  ),
 
   'accepted-after-rollback': [[{ isWaived: false }, 'old-version-under-test']],
   'variables-refused': [[{ signal: 'process' }, 'second-attempt']],

@@ -4,7 +4,7 @@
  * rows, whose first match says whether to continue, to wait, or to roll back and test the previous version.
  */
 import { MINUTE } from '../../../../base/units.ts'
-import { findRow, type FaultRow } from '../../../../blame/blame.ts'
+import { findRow, type FaultRow, type Row } from '../../../../blame/blame.ts'
 import type { AnalysisSettings } from '../../../plan/analysis-settings.ts'
 import { regress, type Analysis } from '../../analysis.ts'
 import { judge } from '../../attribution.ts'
@@ -73,6 +73,27 @@ export const standstillRows: readonly FaultRow<
     action: 'wait',
     explanation:
       'Progress has stopped on all nodes since the upgrades began, so the node keeps its version and blocks the rollout.'
+  }
+]
+
+export interface MissingRiseFacts extends Pick<StandstillFacts, 'began' | 'rollout'> {
+  /** The release is a hotfix or a rollback, or the node is a follower, whose result nobody awaits. */
+  readonly isExempt: boolean
+}
+
+/** While a reading that is declared as progress, and rose on the old version, has yet to rise on the new one. */
+export const missingRiseRows: readonly Row<MissingRiseFacts, 'continue' | 'wait'>[] = [
+  {
+    name: 'rise-awaited',
+    when: { began: 'since-upgrades', rollout: 'open', isExempt: false },
+    action: 'wait',
+    explanation: 'The node keeps its version, and reports no success until the reading rises.'
+  },
+  {
+    name: 'rise-not-awaited',
+    when: {},
+    action: 'continue',
+    explanation: 'The release may be a fix, or has been accepted, so the wait is limited.'
   }
 ]
 
@@ -229,10 +250,7 @@ function provesNothing(check: ProgressCheck): boolean {
   return (hadStopped || lag !== null) && standing?.othersWereRising === true
 }
 
-/**
- * Extends the wait for a rise on the new version, or lets the node abstain. The wait stays limited if the
- * release may be a fix or has been accepted, and if nothing waits for this node's pass (`isExempt`).
- */
+/** Extends the wait for a rise on the new version, or lets the node abstain, as the table of blame says. */
 export function awaitRise(
   check: ProgressCheck,
   node: Analysis,
@@ -244,8 +262,9 @@ export function awaitRise(
   // A widen from before the first node's upgrade has only opened a stage.
   const isAccepted = isWidened || widenAgeMs < (node.isFirstNode ? check.ageMs : Infinity)
   const stoodBeforeUpgrades = check.stoodBeforeUpgrades && check.standing?.othersWereRising !== true
-  const mayBeFix = beginningOf({ ...check, stoodBeforeUpgrades }, context) !== 'since-upgrades'
-  const waits = !(mayBeFix || isAccepted || isCompleted || isExempt)
+  const began = beginningOf({ ...check, stoodBeforeUpgrades }, context)
+  const rollout = isCompleted ? 'completed' : isAccepted ? 'widened' : 'open'
+  const waits = findRow(missingRiseRows, { began, rollout, isExempt }).action === 'wait'
   const next = { ...check, isOverdue: false, abstains: waits && provesNothing(check) }
   if (!isRiseMissing(check)) return next
   if (!waits) return check.isOverdue ? { ...next, state: 'unknown' } : next
