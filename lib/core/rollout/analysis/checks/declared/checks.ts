@@ -190,7 +190,6 @@ function repeatedProgress(before: ProgressCheck, wasStandstill: boolean): Progre
     ...unobserved,
     ...unjudged,
     lastStop: wasStandstill || state === 'shared' ? stop : before.lastStop,
-
     earlierPauseMs: wholePauseMs(before),
     hadStopped: before.state === 'failed' || before.state === 'shared'
   }

@@ -182,7 +182,6 @@ export function beginFacts(
   const basis = progress === true ? 'declared' : isRegular ? 'regular' : 'guessed'
   // The present pause of known progress says nothing about its usual pace.
   const paced = basis === 'guessed' ? blocks : withoutLatest(blocks, earlierPauseMs - blockMs / 2)
-
   const usual = usualProgress(reading, movement, paced)
   if (usual === null) return null
   // The record of a pause begins anew with each version, and this may be a second try at a fix.

@@ -76,7 +76,11 @@ export const standstillRows: readonly FaultRow<
   }
 ]
 
-export interface MissingRiseFacts extends Pick<StandstillFacts, 'began' | 'rollout'> {
+export interface MissingRiseFacts {
+  /** When the pause of the reading began, as for a standstill. */
+  readonly began: StandstillFacts['began']
+  /** `widened`: by the signers, since the first node upgraded. */
+  readonly rollout: StandstillFacts['rollout']
   /** The release is a hotfix or a rollback, or the node is a follower, whose result nobody awaits. */
   readonly isExempt: boolean
 }

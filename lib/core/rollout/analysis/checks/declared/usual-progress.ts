@@ -223,8 +223,7 @@ export function usualProgress(
   const { list, longestPauseMs } = rises
   const meanMs = list.reduce((sum, { gapMs }) => sum + gapMs, 0) / Math.max(1, list.length)
   const guessed = isGauge ? gaugeKind(movement, rises) : counterKind(rises)
-  const declared = list.length > 0 ? 'rising' : 'unproven'
-  const recorded = isDeclared ? declared : guessed
+  const recorded = !isDeclared ? guessed : list.length > 0 ? 'rising' : 'unproven'
   // The record of rises can be shorter than the stored blocks.
   const found =
     recorded === 'unproven' && hasAlwaysRisen(blocks, name, isGauge) ? 'rising' : recorded
