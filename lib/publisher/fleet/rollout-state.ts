@@ -181,7 +181,7 @@ export function failedNodes({ nodes, release }: ObservedRollout): readonly NodeR
   return nodes.filter(({ state, target }) => state === 'failed' && target === release)
 }
 
-/** The one derivation of the state. The headline words it, and `--wait` only decides when to stop waiting. */
+/** The state that every view words. `--wait` decides when to stop waiting, and also fails if one first install has. */
 export function rolloutState(rollout: ObservedRollout): RolloutState {
   const state = reportedState(rollout)
   if (state === 'completed' && hasFailedSince(rollout)) return 'failed'
