@@ -51,7 +51,7 @@ export function blamePage(describe: Describe): Row {
     return [`### ${describe(name)}`].concat(section(rows, factsType, describe))
   })
   return [
-    'The table decides whose fault a failure is. It has four parts. For each question, one function computes the facts, the first row that matches answers, and the node carries the answer out. Only the fault `release` counts against a rollout or a change of variables. The times are in spec/failures.md and spec/canary-analysis.md.',
+    'The table decides whose fault a failure is. It has four parts. For each question, one function computes the facts, the first row that matches answers, and the node carries the answer out. Only the fault `release` counts against a rollout or a change of variables. The times are in docs/reference/failures.md and spec/canary-analysis.md.',
     table(
       ['Action in the first three parts', 'The node'],
       [

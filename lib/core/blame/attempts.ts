@@ -369,7 +369,10 @@ export interface Attempts {
 
 export const noAttempts: Attempts = { attempt: 0, uncountedAttempts: 0, confirmations: 0 }
 export const attemptsMax = 5
-/** The pause between two attempts, so that one outage does not fail both. A good restart shortens it. */
+/**
+ * The pause between two attempts, so that one outage does not fail both: an old version that has kept running
+ * may hold connections which no new process can open. A good restart of the old version therefore shortens it.
+ */
 export const spacingMs = { usual: 2 * MINUTE, afterRestart: 10 * SECOND }
 /** However often a machine has gone down with the old version, five passed tests blame the release. */
 const confirmationsMin = -3

@@ -1,7 +1,7 @@
 /**
  * What a node is doing about a failure of its app. It is in at most one of these states, each with its own
  * times and counters. The op is the upgrade attempt, which is `stuck` if its rollback was impossible or has
- * failed. spec/failures.md has the diagram, and `step-builder.ts` asserts it.
+ * failed. README.md has the diagram, and `step-builder.ts` asserts it.
  */
 import { mapTimes, type TimeMap } from '../base/map-times.ts'
 import type { ReleaseName } from '../records/current-pointer.ts'

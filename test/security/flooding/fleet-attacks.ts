@@ -26,7 +26,7 @@ export interface FleetAttack {
 /** Duration of the three-way partition. */
 const partitionMs = 90 * SECOND
 
-/** The attacks measured in docs/benchmarks.md. */
+/** The attacks measured in test/bench/README.md. */
 export const fleetAttacks: readonly FleetAttack[] = [
   {
     name: 'cold boot: four hostile peers per node forward nothing',

@@ -37,6 +37,10 @@ interface TurnKeeperDeps {
   readonly onChange: () => void
 }
 
+/**
+ * Only the web process counts, since one job of a shared queue can crash a worker on every member. Exit codes
+ * are not compared, since the members' limit of chance already allows for unrelated causes.
+ */
 interface Crash {
   readonly release: string
   /** `crashed` counts against the release. `old-crashed` does not: its watch is over, or it is a habit. */

@@ -67,7 +67,10 @@ export type FailureRecorder = Pick<
 export class FailureStore {
   /** Whether the previous daemon had other settings for the app. */
   haveSettingsChanged = false
-  /** The previous daemon had this version, so only the operator can have changed them. */
+  /**
+   * The previous daemon had this version, so only the operator can have changed the settings. Another version
+   * may have other defaults, so a change that comes with it does not end the quarantine of a failed upgrade.
+   */
   isSameVersion = false
   #areSettingsStored = false
   readonly #clock: Clock

@@ -168,6 +168,9 @@ function sinceOnset(analysis: Analysis): Analysis {
 
 /**
  * Ends the warm-up if it is due. A bad start is left out, or it would look worse for a long time.
+ *
+ * A second attempt keeps its warm-up, although that delays the halt of a bad release: a route that fails only
+ * after each start cannot be told from one that always fails until the start is over.
  */
 function endWarmUp(
   analysis: Analysis,
