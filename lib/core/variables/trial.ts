@@ -10,7 +10,7 @@ import type { Attempts } from '../blame/attempts.ts'
 import { findRow } from '../blame/blame.ts'
 import { variablesRows } from '../blame/other-rows.ts'
 
-/** The app must stay healthy this long with the new values. It is twice the default `badFor`. */
+/** The app must stay healthy this long with the new values. It is three times the default `badFor`. */
 const watchMs = 30 * SECOND
 
 export interface AppFacts {

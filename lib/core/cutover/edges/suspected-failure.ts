@@ -36,7 +36,7 @@ import { versionHealth } from '../version-health.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
 import { installedFailureOf, lateFailureOf, oldVersionCheckOf } from '../failure-state.ts'
 
-/** How long the old version is observed. A failing probe shows only after `badFor`, 15 seconds by default. */
+/** How long the old version is observed. A failing probe shows only after `badFor`, 10 seconds by default. */
 const observationMs = { afterExit: 10 * SECOND, afterProbe: 20 * SECOND, most: 5 * MINUTE }
 /** A version must outlive the run that failed by this factor. */
 const runMargin = 1.25
