@@ -52,14 +52,33 @@ export interface RouteCounts {
   readonly redirects?: number | undefined
   /** The failures and refusals that had a gRPC status. Absent if none had. */
   readonly grpc?: GrpcCounts | undefined
-  /** Only on `unmatchedRoute`. Absent if it has no failures, and with a launcher before 0.34.0. */
+  /** Only on `unmatchedRoute`. Absent if none has failed, and with a launcher before 0.34.0. */
   readonly paths?: FailingPaths | undefined
 }
 
-/** The paths that failed in `unmatchedRoute`, named like routes. `refusals` counts from the first failure. */
-export type FailingPaths = Readonly<Record<string, Pick<RouteCounts, 'failures' | 'refusals'>>>
+/** The paths of `unmatchedRoute` that failed or got no answer, named like routes. */
+export type FailingPaths = Readonly<Record<string, PathCounts>>
 
-export const failingPathsMax = 16
+export interface PathCounts {
+  readonly failures: number
+  /** Counted from the first failure. */
+  readonly refusals: number
+  /** Absent if there are none, and with a launcher of 0.34.0. */
+  readonly unanswered?: number | undefined
+}
+
+/** A request that waits and then fails is in both counts. */
+export function lostOnPath({ failures, unanswered = 0 }: PathCounts): number {
+  return Math.max(failures, unanswered)
+}
+
+/** The `failingPathsMax` paths that have lost the most requests. */
+export function worstPaths(paths: readonly (readonly [string, PathCounts])[]): FailingPaths {
+  const worst = paths.toSorted(([, a], [, b]) => lostOnPath(b) - lostOnPath(a))
+  return Object.fromEntries(worst.slice(0, failingPathsMax))
+}
+
+const failingPathsMax = 16
 
 /**
  * By name: `GET /users/:id`, or `TCP name` and `TLS name` for the connections to a listen entry. A

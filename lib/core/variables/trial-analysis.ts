@@ -40,7 +40,7 @@ export const variablesContext: AnalysisContext = {
   hasReleaseCommand: false
 }
 
-/** An app without traffic passes after this time, if it prints no errors. */
+/** An app that cannot be measured passes once it has printed no errors and failed no request for this time. */
 const quietMs = 30 * SECOND
 export const trialWindowMs = 5 * SECOND
 const maxErrorShare = 0.4
@@ -106,8 +106,9 @@ export function trialOutcome(analysis: Analysis, settings: AnalysisSettings): Tr
   if (activity !== null && (activity.ageMs < slowStartMs || isIdlenessUndecided(activity)))
     return 'pending'
   const isCalm = outputs.every(({ ageMs, rises, lines }) => ageMs >= quietMs && rises + lines === 0)
+  const dueMs = Math.min((analysis.gross?.failedMs ?? 0) + quietMs, settings.periodMs)
   const hasHadTime =
-    state === 'passed' || analysis.ageMs >= quietMs || analysis.baseline.requests === 0
+    state === 'passed' || analysis.ageMs >= dueMs || analysis.baseline.requests === 0
   return hasPassed(analysis) && isCalm && hasHadTime ? 'passed' : 'pending'
 }
 

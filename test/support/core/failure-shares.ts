@@ -170,6 +170,14 @@ export function playPartialOutage(seed: number): string | null {
   }))
 }
 
+/** Clients wait on one path for an event that never comes. */
+export function playEndlessPolls(seed: number): string | null {
+  const traffic = { baseline: 0, failing: ['/orders'], onsetMs: 0 }
+  const app = { ...drawApp(seed), ...traffic, kind: 'hang' as const }
+  const { result, trace } = play(app, { outage: 1, outageMs: Infinity })
+  return result === 'passed' ? null : [JSON.stringify(app), result, ...trace].join('\n')
+}
+
 /** Too few requests fail for a gross failure, so only the statistical test of the watch can find this. */
 export function playLateRise(seed: number): string | null {
   const app = {

@@ -147,7 +147,8 @@ export class ServingNode {
         const counts = { ...emptyRoute, ...failureCounts[demand.failsBy](failed) }
         if (failed === 0) continue
         const name = `GET ${demand.path.replace('ID', ':id')}`
-        const paths = counts.failures ? { [name]: { failures: counts.failures, refusals: 0 } } : {}
+        const { failures, unanswered } = counts
+        const paths = failures + unanswered ? { [name]: { failures, refusals: 0, unanswered } } : {}
         const route = this.#table.find(key)
         add(route?.name ?? unmatchedRoute, route ? counts : { ...counts, paths })
       }

@@ -2,7 +2,9 @@
 import { combineGrpcCounts } from '../../records/grpc-status.ts'
 import * as json from '../../records/json-format.ts'
 import {
-  failingPathsMax,
+  lostOnPath,
+  worstPaths,
+  type PathCounts,
   latencyBoundMs,
   latencyBucket,
   latencyBuckets,
@@ -104,6 +106,12 @@ const shortHistogram = json.converted(
   }
 )
 
+const pathFormat = json.struct({
+  failures: json.count,
+  refusals: json.count,
+  unanswered: json.optional(json.count)
+})
+
 const routeFormat = json.object<RouteCounts>({
   successes: ['ok', json.count],
   failures: ['failed', json.count],
@@ -114,10 +122,7 @@ const routeFormat = json.object<RouteCounts>({
   redirects: ['redirects', json.optional(json.count)],
   latency: ['latency', shortHistogram],
   grpc: ['grpc', json.optional(json.record(json.count))],
-  paths: [
-    'paths',
-    json.optional(json.record(json.struct({ failures: json.count, refusals: json.count })))
-  ]
+  paths: ['paths', json.optional(json.record(pathFormat))]
 })
 
 const storedSample = json.struct({
@@ -206,14 +211,12 @@ export function addRouteCounts(a: RouteCounts, b: RouteCounts): RouteCounts {
 /** The sum or the difference, of the paths with the most failures. */
 function combinePaths(a: FailingPaths = {}, b: FailingPaths = {}, sign: 1 | -1): FailingPaths {
   const entries = Object.keys({ ...a, ...b }).map((name) => {
-    const count = (key: 'failures' | 'refusals'): number =>
+    const count = (key: keyof PathCounts): number =>
       Math.max(0, (a[name]?.[key] ?? 0) + sign * (b[name]?.[key] ?? 0))
-    return [name, { failures: count('failures'), refusals: count('refusals') }] as const
+    const hangs = count('unanswered') > 0 && { unanswered: count('unanswered') }
+    return [name, { failures: count('failures'), refusals: count('refusals'), ...hangs }] as const
   })
-  const worst = entries
-    .filter(([, { failures, refusals }]) => failures + refusals > 0)
-    .toSorted(([, one], [, other]) => other.failures - one.failures)
-  return Object.fromEntries(worst.slice(0, failingPathsMax))
+  return worstPaths(entries.filter(([, one]) => lostOnPath(one) + one.refusals > 0))
 }
 
 /** The sum or the difference of the counts that are left out while they are zero. */
@@ -229,13 +232,11 @@ function rareCounts(
 
 function addRoutes(a: Sample['routes'], b: Sample['routes']): Sample['routes'] {
   if (b.size === 0) return a
-  const routes = new Map<string, RouteCounts>()
-  a.forEach((counts, name) => {
-    const more = b.get(name)
-    routes.set(name, more === undefined ? counts : addRouteCounts(counts, more))
-  })
-  b.forEach((counts, name) => {
-    if (!a.has(name) && routes.size < maxRoutes) routes.set(name, counts)
+  const routes = new Map(a)
+  b.forEach((more, name) => {
+    const counts = a.get(name)
+    if (counts !== undefined) routes.set(name, addRouteCounts(counts, more))
+    else if (routes.size < maxRoutes) routes.set(name, more)
   })
   return routes
 }
@@ -372,7 +373,11 @@ export function lostOf({ failures, unanswered, late }: RouteCounts): number {
 /** In one incident, a version with a timeout answers with an error, and one without does not answer. */
 export function withHangsAsErrors(counts: RouteCounts): RouteCounts {
   const failures = lostOf(counts)
-  return { ...counts, failures, late: counts.late + failures - counts.failures }
+  const named = Object.entries(counts.paths ?? {})
+  const paths = counts.paths && {
+    paths: worstPaths(named.map(([name, one]) => [name, { ...one, failures: lostOnPath(one) }]))
+  }
+  return { ...counts, ...paths, failures, late: counts.late + failures - counts.failures }
 }
 
 /**

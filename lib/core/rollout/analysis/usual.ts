@@ -35,6 +35,10 @@ export function addTallies(a: FailureCount, b: FailureCount): FailureCount {
   return { failed: a.failed + b.failed, requests: a.requests + b.requests }
 }
 
+export function shareOf({ failed, requests } = noTally): number {
+  return failed === 0 ? 0 : failed / requests
+}
+
 /** Whether clearly more requests fail in `a` than in `b`. */
 export function isAbove(
   a: FailureCount,

@@ -1,5 +1,6 @@
 import {
-  failingPathsMax,
+  worstPaths,
+  type PathCounts,
   unmatchedRoute,
   type FailingPaths,
   type OutcomeTotals,
@@ -41,32 +42,37 @@ const silentGaps = 5
 const minSilenceMs = 1_000
 const hasPlaceholder = /\/[:*]/
 const hasWord = /\/[^:*]/
+const pathCountNames = new Map<RequestOutcome, keyof PathCounts>([
+  [outcomes.failure, 'failures'],
+  [outcomes.unanswered, 'unanswered'],
+  [outcomes.refusal, 'refusals'],
+  [outcomes.notFound, 'refusals']
+])
 
 /**
- * Names the paths that have never worked and get server errors, such as a broken new page. They have a
- * table of their own, so that a crawler cannot displace the routes that work.
+ * Names the paths that have never worked and get server errors or no answer, such as a broken new page. They
+ * have a table of their own, so that a crawler cannot displace the routes that work.
  */
 class FailingPathCounters {
   readonly #table = new RouteTable()
-  readonly #counts = new WeakMap<RouteEntry, { failures: number; refusals: number }>()
+  readonly #counts = new WeakMap<RouteEntry, PathCounts>()
 
   /** The paths with the most failures; undefined if there are none. */
   get worst(): FailingPaths | undefined {
     const entries = [...this.#table.routes].flatMap((route) => {
       const counts = this.#counts.get(route)
-      return counts && hasWord.test(route.name) ? [[route.name, { ...counts }] as const] : []
+      return counts && hasWord.test(route.name) ? [[route.name, counts] as const] : []
     })
-    const worst = entries.toSorted(([, a], [, b]) => b.failures - a.failures)
-    return worst.length === 0 ? undefined : Object.fromEntries(worst.slice(0, failingPathsMax))
+    return entries.length === 0 ? undefined : worstPaths(entries)
   }
 
   count(key: string, outcome: RequestOutcome, nowMs: number): void {
-    const isFailure = outcome === outcomes.failure
-    if (!isFailure && outcome !== outcomes.refusal && outcome !== outcomes.notFound) return
-    const route = isFailure ? this.#table.learn(key, nowMs) : this.#table.find(key)
+    const name = pathCountNames.get(outcome)
+    if (name === undefined) return
+    const route = name === 'refusals' ? this.#table.find(key) : this.#table.learn(key, nowMs)
     if (route === null) return
-    const counts = this.#counts.getOrInsert(route, { failures: 0, refusals: 0 })
-    counts[isFailure ? 'failures' : 'refusals']++
+    const counts = this.#counts.get(route) ?? { failures: 0, refusals: 0 }
+    this.#counts.set(route, { ...counts, [name]: (counts[name] ?? 0) + 1 })
   }
 }
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
-import { outcomeOfStatus } from '../../../../lib/host/launcher/measure/outcomes.ts'
+import { outcomeOfStatus, outcomes } from '../../../../lib/host/launcher/measure/outcomes.ts'
 import {
   hashedName,
   hashOf,
@@ -40,6 +40,11 @@ class Version {
   ask(path: string, status = 200, { method = 'GET', hasBody = true } = {}): this {
     const outcome = outcomeOfStatus(status, hasBody)
     this.#counters.count(requestKey(method, path), outcome, 40, (this.clock.nowMs += 50))
+    return this
+  }
+
+  hang(path: string): this {
+    this.#counters.count(requestKey('GET', path), outcomes.unanswered, 0, (this.clock.nowMs += 50))
     return this
   }
 
@@ -247,4 +252,11 @@ test('a path that has never worked is named by its failures, and gets no route',
   t.ok(Object.keys(paths).length <= 16)
   t.alike(Object.keys(version.routes), ['unmatched', 'GET /'])
   t.is(new Version(version).ask('/export/7', 404).routes['unmatched']!.paths, undefined)
+})
+
+test('so is one that has never answered', (t) => {
+  const version = new Version().ask('/').hang('/orders/1').hang('/orders/2').ask('/orders/2', 504)
+  t.alike(version.routes['unmatched']!.paths, {
+    'GET /orders/:id': { failures: 1, refusals: 0, unanswered: 2 }
+  })
 })

@@ -4,6 +4,7 @@ import { MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
 import { AnalysedNode, route } from '../../../../support/core/analysis.ts'
 import {
   playBadReleases,
+  playEndlessPolls,
   playLateRise,
   playPartialOutage,
   playUsualErrors,
@@ -28,6 +29,13 @@ test('so is a rollback, and so is a change of variables', (t) => {
       counterexamples(24, (seed) => playBadReleases(seed, change)),
       []
     )
+})
+
+test('the inputs of earlier counterexamples keep the rule', (t) => {
+  t.is(playBadReleases(102), null, 'a page that never answers, without a baseline')
+  t.is(playBadReleases(153, 'variables'), null, 'a share of 4xx that prolongs the warm-up')
+  t.is(playBadReleases(267, 'variables'), null, 'new values on a quiet app')
+  t.is(playRareHangs(73), null, 'failures that shorten the windows of the watch')
 })
 
 test('a release that fails as many requests as the old version passes, whatever the baseline', (t) => {
@@ -59,4 +67,8 @@ test('long polls are no requests that hang, even without a baseline', (t) => {
   t.is(node.analysis.state, 'not-measured')
   const { view } = new AnalysedNode({ isPaced: true }).upgrade().serve(waiting, 3 * MINUTE)
   t.alike([view.state, view.signal], ['regressed', 'unanswered requests'])
+})
+
+test('without a baseline, a path that never answers on either version does not fail a good release', (t) => {
+  t.alike(counterexamples(9, playEndlessPolls), [])
 })

@@ -5,7 +5,7 @@
  */
 import { memoize } from '../../../../base/memoize.ts'
 import { MINUTE, SECOND } from '../../../../base/units.ts'
-import { unmatchedRoute } from '../../../../records/measurement.ts'
+import { unmatchedRoute, type PathCounts } from '../../../../records/measurement.ts'
 import type { NodeFaults } from '../../../../records/node-faults.ts'
 import { minRequests } from '../../../plan/analysis-settings.ts'
 import type { Analysis } from '../../analysis.ts'
@@ -49,10 +49,8 @@ export function errorsByPath({ routes }: Sample): Tallies {
   const tallies = new Map<string, FailureCount>()
   const add = (name: string, failed: number, others: number): void => {
     if (failed + others <= 0 || !isUserRoute(name) || /^(?:TCP|TLS) /.test(name)) return
-    tallies.set(
-      name,
-      addTallies(tallies.get(name) ?? noTally, { failed, requests: failed + others })
-    )
+    const earlier = tallies.get(name) ?? noTally
+    tallies.set(name, addTallies(earlier, { failed, requests: failed + others }))
   }
   for (const [name, { failures, broken = 0, successes, refusals, paths = {} }] of routes) {
     add(name, Math.max(0, failures - broken), successes + refusals + broken)
@@ -152,9 +150,8 @@ export function addedErrors(
 /** Whether the routes have at least as many errors beyond the usual as the paths that have never worked. */
 export function isMostlyOnRoutes(sample: Sample, baseline: Sample): boolean {
   const onRoutes = errorsAfter(baseline, sample).get(allRoutes) ?? noTally
-  return (
-    addedErrors(onRoutes, baseline, allRoutes) >= (sample.routes.get(unmatchedRoute)?.failures ?? 0)
-  )
+  const { failures } = sample.routes.get(unmatchedRoute) ?? emptyRoute
+  return addedErrors(onRoutes, baseline, allRoutes) >= failures
 }
 
 export function hasSucceededOn({ routes }: Sample, route: string): boolean {
@@ -185,24 +182,16 @@ export function withoutPaths(sample: Sample, names: readonly string[]): Sample {
   const all = Object.entries(unmatched?.paths ?? {})
   const left = all.filter(([name]) => names.includes(name))
   if (unmatched === undefined || left.length === 0) return sample
-  const countOf = (key: 'failures' | 'refusals'): number =>
-    Math.min(
-      unmatched[key],
-      left.reduce((sum, [, counts]) => sum + counts[key], 0)
-    )
-  const [failures, refusals] = [countOf('failures'), countOf('refusals')]
-  const rest = {
-    ...unmatched,
-    failures: unmatched.failures - failures,
-    refusals: unmatched.refusals - refusals,
-    paths: Object.fromEntries(all.filter((one) => !left.includes(one)))
-  }
-  return {
-    ...sample,
-    requests: sample.requests - failures - refusals,
-    errors: sample.errors - failures,
-    routes: new Map(sample.routes).set(unmatchedRoute, rest)
-  }
+  const restOf = (key: keyof PathCounts): number =>
+    left.reduce((rest, [, counts]) => Math.max(0, rest - (counts[key] ?? 0)), unmatched[key])
+  const [failures, refusals] = [restOf('failures'), restOf('refusals')]
+  const unanswered = Math.max(unmatched.late, restOf('unanswered'))
+  const paths = Object.fromEntries(all.filter((one) => !left.includes(one)))
+  const rest = { ...unmatched, failures, refusals, unanswered, paths }
+  const failed = unmatched.failures - failures
+  const requests = sample.requests - failed - (unmatched.refusals - refusals)
+  const routes = new Map(sample.routes).set(unmatchedRoute, rest)
+  return { ...sample, requests, errors: sample.errors - failed, routes }
 }
 
 /**

@@ -43,6 +43,7 @@ import {
   noTally,
   isAbove,
   outageShare,
+  shareOf,
   minRise,
   type FailureCount
 } from '../../usual.ts'
@@ -75,6 +76,8 @@ export const grossFormat = json.struct({
   streaks: json.map(streakFormat),
   /** The requests since a streak became notable. */
   sample: sampleFormat,
+  /** The age at which a streak last had failures. */
+  failedMs: json.withDefault(json.number, 0),
   /** Whether a failure has ended by itself or was an outage, so that a service may come and go. */
   isUnsteady: json.boolean,
   /** The `elapsedMs` since which the old version has worked, while that is too short for a result. */
@@ -136,6 +139,7 @@ export function beginGrossCheck(retried: Analysis | null, settings: AnalysisSett
     margins: { ratio, absolute: settings.errorMarginPpm / PPM },
     streaks: new Map(),
     sample: emptySample,
+    failedMs: 0,
     isUnsteady: Boolean(retried?.gross?.isUnsteady || (followsOutage && retried.gross?.found)),
     worksSinceMs: null,
     oldBugs: [...new Set([...(retried?.gross?.oldBugs ?? []), ...oldBugs])],
@@ -213,7 +217,8 @@ export function followStreaks(before: Analysis, window: AnalysisWindow): Analysi
       one[1].onsetMs > settings.minWarmUpMs
   )
   const isUnsteady = gross.isUnsteady || hasComeAndGone
-  return { ...analysis, gross: { ...gross, streaks, sample, isUnsteady } }
+  const failedMs = Math.max(gross.failedMs, ...streaks.values().map(({ lastMs }) => lastMs))
+  return { ...analysis, gross: { ...gross, streaks, sample, failedMs, isUnsteady } }
 }
 
 /** Whether its requests have stayed away, as between the bursts of a crawler. */
@@ -245,10 +250,6 @@ function newErrorsOf(
   return (scope) =>
     !failed.has(scope) &&
     (!ignoresNewPaths || scope === allRoutes || hasSucceededOn(baseline, scope))
-}
-
-function shareOf({ failed, requests } = noTally): number {
-  return failed === 0 ? 0 : failed / requests
 }
 
 function limitsFor([scope, streak]: ScopedStreak, { baseline, gross }: Analysis): Limits {
@@ -368,7 +369,10 @@ function isFresh({ lastMs }: Streak, { ageMs }: Analysis, settings: AnalysisSett
   return ageMs - lastMs <= settings.watchWindowMs
 }
 
-/** Only a later attempt can fail a release, so it gives a bad start the longest warm-up. */
+/**
+ * Only a later attempt can fail a release, so it gives a bad start the longest warm-up. Until the start is
+ * over, a route that fails after each start cannot be told from one that always fails.
+ */
 function warmUpMs(analysis: Analysis, streak: Streak, settings: AnalysisSettings): number {
   const { attempt, confirmations, repeats, state, warmedUpMs } = analysis
   const { minWarmUpMs, maxWarmUpMs, windowMs } = settings
@@ -414,9 +418,8 @@ function isSameAge(
 export function leastTestWindows(analysis: Analysis, settings: AnalysisSettings): number {
   const { gross } = analysis
   if (!gross?.found || hasReturnedAtAnotherAge(analysis, settings)) return recoveryWindows.usual
-  const { scope, onsetMs } = gross.found
-  if (onsetMs <= settings.minWarmUpMs && !hasServed(analysis)) return recoveryWindows.everyRequest
-  return recoveryWindows[scope === allRoutes ? 'allRoutes' : 'usual']
+  if (!hasBegunWell(analysis, settings) && !hasServed(analysis)) return recoveryWindows.everyRequest
+  return recoveryWindows[gross.found.scope === allRoutes ? 'allRoutes' : 'usual']
 }
 
 /** The failures that the release would have had in the old version's test, before a recovery counts. */
@@ -507,7 +510,8 @@ export function withGrossFinding(
 
 /** Gives a path that has never worked a route of its own, so that the views can name it. */
 function withRoute(sample: Sample, name: string): Sample {
-  const own = { ...emptyRoute, ...sample.routes.get(unmatchedRoute)?.paths?.[name] }
+  const { failures, refusals } = sample.routes.get(unmatchedRoute)?.paths?.[name] ?? emptyRoute
+  const own = { ...emptyRoute, failures, refusals }
   return { ...sample, routes: new Map(withoutPaths(sample, [name]).routes).set(name, own) }
 }
 
@@ -526,11 +530,7 @@ export function grossSignal(analysis: Analysis): Signal | null {
     const all = [...errorsByPath(sample).values()].reduce(addTallies, noTally)
     return isServed ? own : { failed: own.failed, requests: all.requests }
   }
-  const usual = tallyIn(baseline)
-  const limit = Math.max(
-    assumedShare[isServed ? 'served' : 'unknown'],
-    usual.failed / Math.max(1, usual.requests)
-  )
+  const limit = Math.max(assumedShare[isServed ? 'served' : 'unknown'], shareOf(tallyIn(baseline)))
   const observe: Signal['observe'] = (sample) => {
     const { failed: bad, requests: total } = tallyIn(withHangs(sample, analysis))
     return { bad, total, limit }

@@ -131,7 +131,10 @@ export function measure(before: Analysis, window: AnalysisWindow): Analysis {
     if (current.warmedUpMs !== null || signal.duringWarmUp === 'all') return observe(signal)
     if (signal.duringWarmUp === 'nothing') return null
     const observed = observe(signal)
-    return { ...observed, limit: Math.max(observed.limit, gross) }
+    // The gross check finds lasting errors, but no 4xx. So their limit falls as the warm-up goes on.
+    const isFalling = signal.finding.kind === 'refusals' && current.attempt === 1
+    const left = isFalling ? 1 - current.elapsedMs / settings.maxWarmUpMs : 1
+    return { ...observed, limit: Math.max(observed.limit, gross * left) }
   }
   const hasData = !isEmpty(window.new) && !(isSplit && isEmpty(window.old))
   const evidence = addWindow(current, signals, counted)
@@ -168,9 +171,6 @@ function sinceOnset(analysis: Analysis): Analysis {
 
 /**
  * Ends the warm-up if it is due. A bad start is left out, or it would look worse for a long time.
- *
- * A second attempt keeps its warm-up, although that delays the halt of a bad release: a route that fails only
- * after each start cannot be told from one that always fails until the start is over.
  */
 function endWarmUp(
   analysis: Analysis,
@@ -189,10 +189,8 @@ function endWarmUp(
   )
   const cold = affected.filter((signal) => {
     const observed = observe(signal)
-    return (
-      exceedsLimit(signal, observed, isLater) ||
-      (worse.includes(signal) && isTooFew(signal, observed))
-    )
+    if (exceedsLimit(signal, observed, isLater)) return true
+    return worse.includes(signal) && isTooFew(signal, observed)
   })
   // If the last attempt's regression outlasted the warm-up, signals of its kind (slowness, or failures) do
   // not prolong this warm-up. Those of the other kind have other causes, and may still be a cold start.
@@ -257,10 +255,9 @@ function findRegression(
   { isConfirmed, settings }: AnalysisWindow
 ): Analysis | null {
   const { evidence } = analysis
-  const { metrics, alpha } = settings
-  // α is divided among the signals. Under a split, some appear only when there is enough data.
-  const threshold = Math.max(signals.length, 3 + metrics.length) / alpha
   if (evidence.size === 0) return null
+  // α is divided among the signals. Under a split, some appear only when there is enough data.
+  const threshold = Math.max(signals.length, 3 + settings.metrics.length) / settings.alpha
   const isWarm = analysis.warmedUpMs !== null || hasPassed(analysis)
   const regressed = signals.find((signal) => {
     const value = evidence.get(signal.key) ?? 0
@@ -305,15 +302,12 @@ function conclude(
   settings: AnalysisSettings
 ): Analysis {
   const { elapsedMs, canary, windows } = analysis
-  const accept = (state: 'passed' | 'not-measured'): Analysis => {
-    const { watchMs } = settings
-    return {
-      ...enter(analysis, state),
-      evidence: unmeasured.evidence,
-      lastingFinding: null,
-      watchMs
-    }
-  }
+  const accept = (state: 'passed' | 'not-measured'): Analysis => ({
+    ...enter(analysis, state),
+    evidence: unmeasured.evidence,
+    lastingFinding: null,
+    watchMs: settings.watchMs
+  })
   if (awaitsVerification(analysis)) return analysis
   if (isFailingGrossly(analysis, settings)) return analysis
   if (awaitsPeers(analysis) || awaitsReadings(analysis, settings)) return analysis
@@ -387,14 +381,18 @@ export function watch(before: Analysis, window: AnalysisWindow): Analysis {
   const { new: sample, durationMs, settings } = window
   const slack = isStillMeasuring(before, settings) ? 1 : watchMarginFactor
   const signals = signalsFor(before.baseline, settings, slack)
-  const windows = before.windows + 1
-  const maxLogRatio = watchMaxLogRatio * Math.min(1, durationMs / settings.watchWindowMs)
-  const observe = (signal: Signal): LimitedShare => signal.observe(sample)
-  const evidence = addWindow(before, signals, observe, maxLogRatio)
+  const fraction = Math.min(1, durationMs / settings.watchWindowMs)
+  // A short window can add little, so its many requests count less. One lucky window would undo all others.
+  const observe = (signal: Signal): LimitedShare => {
+    const { bad, total, limit } = signal.observe(sample)
+    const weight = Math.min(1, Math.max(fraction, 1 / (total * limit)))
+    return { bad: weight * bad, total: weight * total, limit }
+  }
+  const evidence = addWindow(before, signals, observe, watchMaxLogRatio * fraction)
   const isCalm = evidence.size === 0
   const recent = isCalm ? emptySample : addSamples(before.recent, sample)
   const watchMs = Math.max(0, before.watchMs - durationMs)
-  const analysis = { ...before, windows, evidence, recent, watchMs }
+  const analysis = { ...before, windows: before.windows + 1, evidence, recent, watchMs }
   if (isCalm) return analysis
   return findRegression(sinceOnset(analysis), signals, window) ?? analysis
 }
@@ -464,10 +462,8 @@ export function leftToOutlastMs({ repeats, confirmations, ageMs }: Analysis): nu
 
 /** Whether resource use or error output is high, and the next comparison will tell if that lasts. */
 export function isRising({ resources, outputs, question }: Analysis): boolean {
-  if (question !== null) return false
-  return (
-    (resources !== null && isRiseUndecided(resources)) || outputs.some(({ rises }) => rises > 0)
-  )
+  const isUndecided = resources !== null && isRiseUndecided(resources)
+  return question === null && (isUndecided || outputs.some(({ rises }) => rises > 0))
 }
 
 /** Whether jobs may be failing or waiting. The node reports no success until it knows. */
