@@ -64,7 +64,7 @@ export interface PathCounts {
   /** Counted from the first failure. */
   readonly refusals: number
   /** Absent if there are none, and with a launcher of 0.34.0. */
-  readonly unanswered?: number | undefined
+  readonly unanswered?: number
 }
 
 /** A request that waits and then fails is in both counts. */

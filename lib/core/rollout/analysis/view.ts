@@ -189,7 +189,8 @@ function passedText(analysis: Analysis): string {
 }
 
 function lackOfData({ baseline }: Analysis): string {
-  if (wasBroken(baseline)) return 'the old version failed most requests'
+  if (wasBroken(baseline))
+    return 'the old version answered most requests with an error, or without content'
   const isProbed = baseline.requests >= minRequests && userOutcomes(baseline).good < minRequests
   return isProbed ? 'too little traffic besides health checks' : 'too little traffic'
 }

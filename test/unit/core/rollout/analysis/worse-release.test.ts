@@ -72,3 +72,15 @@ test('long polls are no requests that hang, even without a baseline', (t) => {
 test('without a baseline, a path that never answers on either version does not fail a good release', (t) => {
   t.alike(counterexamples(9, playEndlessPolls), [])
 })
+
+test('server errors count where the old version rightly gave a 4xx or no content', (t) => {
+  const answering = (failures: number) => ({
+    routes: { 'GET /auth': route(0, 40, { failures, refusals: 100 - failures }) }
+  })
+  const stateAt = (failures: number) =>
+    new AnalysedNode({ isPaced: true })
+      .serve(answering(0), 20 * MINUTE)
+      .upgrade()
+      .serve(answering(failures), 15 * MINUTE).analysis.state
+  t.alike([0, 10, 40, 100].map(stateAt), ['not-measured', 'regressed', 'regressed', 'regressed'])
+})

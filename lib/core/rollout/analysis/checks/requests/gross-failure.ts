@@ -243,9 +243,9 @@ function newErrorsOf(
     ...failingPathsOf(replaced?.before ?? emptySample),
     ...(gross?.oldBugs.filter((one) => !isPath(one)) ?? [])
   ])
-  // If the old version served almost nothing, a rollback would not help.
-  const { good, bad } = userOutcomes(baseline)
-  if (good < minRequests && bad >= minRequests) return () => false
+  // If the old version failed almost every request, a rollback would not help. A 4xx may be the right answer.
+  const old = userTally(baseline)
+  if (old.requests - old.failed < minRequests && old.failed >= minRequests) return () => false
   const ignoresNewPaths = ignoredKinds.includes('new-paths')
   return (scope) =>
     !failed.has(scope) &&
