@@ -66,7 +66,15 @@ export function rolloutDigest(context: CommandContext, row: ChannelStatus): stri
   const { state, summary, view, progress } = row
   const { nodes, running } = progress
   const counts = [nodes, running, view.stage, view.canaries, view.good, view.failures]
-  return JSON.stringify([state, summary, counts, progress.serving.text, approvalRows(context, row)])
+  const gate = [view.reading.tag, view.controls, view.unmeasured, view.e.toFixed(1)]
+  return JSON.stringify([
+    state,
+    summary,
+    counts,
+    gate,
+    progress.serving.text,
+    approvalRows(context, row)
+  ])
 }
 
 function brakesData({ brakes }: ChannelStatus) {
