@@ -189,8 +189,7 @@ function passedText(analysis: Analysis): string {
 }
 
 function lackOfData({ baseline }: Analysis): string {
-  if (wasBroken(baseline))
-    return 'the old version answered most requests with an error, or without content'
+  if (wasBroken(baseline)) return 'the old version gave mostly errors or empty answers'
   const isProbed = baseline.requests >= minRequests && userOutcomes(baseline).good < minRequests
   return isProbed ? 'too little traffic besides health checks' : 'too little traffic'
 }
