@@ -45,12 +45,12 @@ const readingKeys = section('readingKeys', {
   counter: source.optional(), // Reads the increase per second.
   per: source.orNull(), // Divides the increase of `counter` by that of this counter instead.
   histogram: series.optional(), // Reads the mean of the new observations of a histogram or summary.
-  // Multiplies the reading. Use it for small values, because the gate keeps three decimal places.
+  // Multiplies the metric. Use it for small values, because the gate keeps three decimal places.
   scale: number(1e-9, 1e9).default(1),
   // The direction of a regression: `down` to under half of the worst normal value, or `up` to over
   // twice that.
   bad: oneOf('down', 'up').optional(),
-  // Whether a reading with `"bad": "down"` must keep rising, as a block height must. `false` says
+  // Whether a metric with `"bad": "down"` must keep rising, as a block height must. `false` says
   // that it may pause. Without the key, nodes go by how it has moved.
   progress: boolean.optional().publishedAs(publishedProgressKey)
 }).with({ ...exactlyOne(kinds), dependencies: { per: ['counter'] } })
@@ -81,11 +81,11 @@ const readings = table(readingsMax, reading, (name, field) => {
   .map((all, field) => (all.size > 0 ? withNames(all) : field.fail('expected at least one metric')))
 
 export const metrics = section('metrics', {
-  // The Prometheus page, as `LISTEN:/path`. Required unless every reading comes from a command.
+  // The Prometheus page, as `LISTEN:/path`. Required unless every metric comes from a command.
   http: text(512).with({ pattern: '^[^:]+:/[!-~]*$' }).map(parsePage).optional(),
   headers: requestHeaders.optional(), // Request headers, such as `Host`.
-  interval: seconds(0.1, 3_600).default(5), // Time between readings.
-  // Up to 16 readings by name, each with one of `gauge`, `counter` and `histogram`. These select
+  interval: seconds(0.1, 3_600).default(5), // Time between samples.
+  // Up to 16 metrics by name, each with one of `gauge`, `counter` and `histogram`. These select
   // series, as in `jobs_total{code="5*"}`, which are summed. Instead of series, `gauge`, `counter`
   // and `per` can be a command that prints one number within 10 seconds; it runs like `verify.run`,
   // and needs newer nodes.

@@ -163,7 +163,7 @@ export const otaFile = section('otaFile', {
   // fields. Probe commands run with the app's user, directory and environment, and take the
   // placeholders of `start`.
   health: health.with(shortHealth).orEmpty(),
-  // Readings that show the app's work, from a Prometheus page or from commands. A reading is
+  // Metrics that show the app's work, from a Prometheus page or from commands. A metric is
   // compared between versions if it has `bad`, or if the plan lists it in `gate.metrics`.
   metrics: metrics.with({ title: 'Metrics' }).optional(),
   // The same as `metrics`, but without `bad` and commands.

@@ -77,7 +77,7 @@ function consensusOf(operator: Participant, roundS: number) {
 /** The release notes each of its starts, for `startsOf`. A wrong folder of the keys casts no vote. */
 function writeBuild(maintainer: Participant, version: string, keys = 'keys'): void {
   cpSync(recipe, maintainer.path('build'), { recursive: true })
-  const [block] = section('Declare the readings')
+  const [block] = section('Declare the metrics')
   assert.ok(block?.tag === 'block')
   maintainer.write('build/ota.json', JSON.stringify({ ...JSON.parse(block.text), version }))
   const script = readFileSync(join(recipe, 'start.sh'), 'utf8').replace('/keys/', `/${keys}/`)
