@@ -38,6 +38,7 @@ export const fleetHarnesses: readonly string[] = [
   'test/e2e/compat/private.test.ts',
   'test/e2e/compat/problems-fleet.test.ts',
   'test/e2e/compat/variables.test.ts',
+  'test/support/docs/pasting-shell.ts',
   'test/support/package/guide-shell.ts'
 ]
 /** Starts a single daemon, and then waits for minutes. */
