@@ -93,14 +93,13 @@ test('the index of the reference lists every page of it', (t) => {
   )
 })
 
-const linksToLib = (page: string): boolean => targetsOf(page).some((to) => to.startsWith('lib/'))
+const isUnshipped = (path: string): boolean =>
+  /^(?:(?:lib|bin|scripts|test)\/|\.\w|fixtures\/(?!examples\b))/.test(path)
 
-test('no page of the package links to lib/, whose sources it lacks', (t) => {
-  t.alike(
-    manualPages().filter((page) => !page.startsWith('lib/') && linksToLib(page)),
-    []
-  )
-  t.ok(linksToLib('lib/README.md'), 'such a link is detected')
+test('no page of the package links to a folder that the package lacks', (t) => {
+  const shipped = manualPages().filter((page) => !isUnshipped(page))
+  t.alike(shipped.flatMap(targetsOf).filter(isUnshipped), [])
+  t.ok(targetsOf('lib/README.md').some(isUnshipped), 'such a link is detected')
 })
 
 test('the guides link to the specification only for a proof, a protocol or its terms', (t) => {
