@@ -1,9 +1,12 @@
 import type { Clock } from '../../core/base/ports.ts'
 
+/** A text, or the object that the timer is for. */
+type Name = string | object
+
 /** A set of timers that are cancelled together on `close`. */
 export class TimerGroup {
   readonly #clock: Clock
-  readonly #cancels = new Map<string, () => void>()
+  readonly #cancels = new Map<Name, () => void>()
   /** Throttled calls that wait for their interval to end. */
   readonly #deferred = new Set<string>()
   #nextId = 0
@@ -13,7 +16,7 @@ export class TimerGroup {
   }
 
   /** Starts a named timer, unless one with this name is pending. */
-  once(name: string, delayMs: number, fn: () => void): void {
+  once(name: Name, delayMs: number, fn: () => void): void {
     if (this.#cancels.has(name)) return
     const cancel = this.#clock.after(delayMs, () => {
       this.#cancels.delete(name)
@@ -36,7 +39,7 @@ export class TimerGroup {
     this.once(`${this.#nextId++}`, delayMs, fn)
   }
 
-  cancel(name: string): void {
+  cancel(name: Name): void {
     this.#cancels.get(name)?.()
     this.#cancels.delete(name)
   }

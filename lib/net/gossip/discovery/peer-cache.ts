@@ -75,13 +75,15 @@ export class PeerCache {
     this.#connected.add(toHex(peer.key))
     const hasStableKey = ((peer.hello?.roles ?? 0) & HELLO_ROLE.keepsKey) !== 0
     if (!hasStableKey || peer.host === '' || peer.port === 0) return
-    this.#timers.after(minConnectedMs, () => {
+    this.#timers.once(peer, minConnectedMs, () => {
       if (peer.ready) this.#add({ key: peer.key, host: peer.host, port: peer.port })
     })
   }
 
   left(peer: Peer): void {
     this.#connected.delete(toHex(peer.key))
+    // The timer would keep the connection's buffers in memory.
+    this.#timers.cancel(peer)
   }
 
   #remove(name: string): void {

@@ -12,6 +12,9 @@ import { HELLO_ROLE } from '../../../../lib/core/records/frames/hello.ts'
 class ManualClock implements Clock {
   #nowMs = 0
   #timers: { readonly atMs: number; readonly fn: () => void }[] = []
+  get pending(): number {
+    return this.#timers.length
+  }
   wallMs(): number {
     return this.#nowMs
   }
@@ -108,4 +111,15 @@ test('malformed entries are ignored', (t) => {
   t.is(passive.size, 0)
   passive.dial(4)
   t.is(dialled.length, 0)
+})
+
+test('a peer that has left keeps no timer, and a newer connection to it is still cached', (t) => {
+  const { clock, passive, saved } = createCache()
+  const [older, newer] = [makePeer(1), makePeer(1)]
+  passive.joined(older)
+  passive.joined(newer)
+  passive.left(older)
+  t.is(clock.pending, 1)
+  clock.move(10 * MINUTE)
+  t.alike(saved(), [addressOf(1)])
 })
