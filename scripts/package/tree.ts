@@ -66,7 +66,7 @@ export function addProgram(tree: string): void {
   )
   const pages = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'CONTRIBUTING.md']
   const others = ['package.json', 'ota.schema.json', 'LICENSE', ...pages]
-  for (const name of [...others, ...manual.filter((page) => /\.(?:md|json)$/.test(page))]) {
+  for (const name of [...others, ...manual.filter((page) => /\.(?:md|json|svg)$/.test(page))]) {
     copy(join(repository, name), join(tree, name))
   }
 }
