@@ -22,7 +22,7 @@ export const addons: Readonly<Record<string, 'required' | 'optional'>> = {
 }
 
 const reinstall = 'reinstall Upswell globally or in a project of its own'
-const loadScript = `try { require(process.argv[1]) } catch (error) {
+const loadScript = `try { process.argv.slice(1).forEach((one) => require(one)) } catch (error) {
   console.log(String((error.cause ?? error).message).split('\\n')[0])
   process.exitCode = 1
 }`
@@ -36,14 +36,17 @@ export async function checkPackages(root = packageRoot()): Promise<readonly Find
 
 async function checkAddons(installed: readonly InstalledPackage[]): Promise<readonly Finding[]> {
   const problems: Finding[] = []
+  // One process is enough, unless it has to be found out which addon fails.
+  const all = installed.filter(({ name }) => name in addons).map(({ folder }) => folder)
+  const isLoadable = (await tryLoad(all)) === null
   for (const [name, need] of Object.entries(addons)) {
     const state = need === 'required' ? 'fail' : 'warn'
     const copies = installed.filter((copy) => copy.name === name)
     if (copies.length === 0) {
       problems.push(finding('addons', state, `${name} is not installed`, reinstall))
     }
-    for (const { folder, version } of copies) {
-      const failure = await tryLoad(folder)
+    for (const { folder, version } of isLoadable ? [] : copies) {
+      const failure = await tryLoad([folder])
       if (failure === null) continue
       const text = `${name} ${version} does not load on Node ${process.version}: ${failure.reason}`
       const { hint } = diagnoseAddon(failure.reason)
@@ -56,13 +59,18 @@ async function checkAddons(installed: readonly InstalledPackage[]): Promise<read
 }
 
 /** Uses a child process, because an addon built for a newer Node-API crashes its host. */
-function tryLoad(folder: string): Promise<{ reason: string; crashed: boolean } | null> {
+function tryLoad(folders: readonly string[]): Promise<{ reason: string; crashed: boolean } | null> {
   return new Promise((resolve) => {
-    execFile(process.execPath, ['-e', loadScript, folder], { timeout: 60_000 }, (error, stdout) => {
-      if (error === null) resolve(null)
-      else if (error.signal) resolve({ reason: `killed by ${error.signal}`, crashed: true })
-      else resolve({ reason: stdout.trim() || `exit code ${error.code}`, crashed: false })
-    })
+    execFile(
+      process.execPath,
+      ['-e', loadScript, ...folders],
+      { timeout: 60_000 },
+      (error, stdout) => {
+        if (error === null) resolve(null)
+        else if (error.signal) resolve({ reason: `killed by ${error.signal}`, crashed: true })
+        else resolve({ reason: stdout.trim() || `exit code ${error.code}`, crashed: false })
+      }
+    )
   })
 }
 

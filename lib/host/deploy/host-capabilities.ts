@@ -63,6 +63,10 @@ export async function probeCapabilities({
     (await outputOf(argv, { env: { PATH: path }, timeout: probeMs })) !== null
   const found = await findJail({ kinds: ['unshare'], path })
   const jail = found.tag === 'jail' ? found.jail : null
+  const canMonitor = async (mode: 'full' | 'count'): Promise<boolean> =>
+    jail !== null && (await canMonitorEgress(jail, mode))
+  // Each of these starts Node in a sandbox, which takes longer than all other probes.
+  const [canMonitorFully, canCount] = await Promise.all([canMonitor('full'), canMonitor('count')])
   const has = {
     userns: await can('unshare', '--user', '--map-root-user', 'true'),
     netns: await can('unshare', ...user, '--net', 'true'),
@@ -75,8 +79,8 @@ export async function probeCapabilities({
     reflink: await canReflink(folder, folder),
     'overlay-userns': await canOverlay(folder, path),
     'notify-socket': false,
-    'netwatch-full': jail !== null && (await canMonitorEgress(jail, 'full')),
-    'netwatch-count': jail !== null && (await canMonitorEgress(jail, 'count')),
+    'netwatch-full': canMonitorFully,
+    'netwatch-count': canCount,
     'separate-uid': isRoot && (await can('setpriv', '--reuid=65534', '--clear-groups', 'true')),
     'fd-passing': canBind(),
     build: jail !== null && (await findProgram('git', path)) !== null
