@@ -49,10 +49,15 @@ export function scrape(
   return { atMs, values: isZero ? new Map([['', 0]]) : values, per: null }
 }
 
-/** A counter with labels has no series until its first increase, but many clients print its type. */
+/**
+ * A counter has no series for a set of labels until its first increase. It is known from a series with other
+ * values of those labels, or from its type, which many clients print.
+ */
 function isUnused(lines: readonly string[], source: MetricSource): boolean {
   if (!('name' in source)) return false
-  const { name } = source
+  const { name, labels } = source
+  const anyValues = labels.map((label) => ({ name: label.name, value: '', isNegated: true }))
+  if (select(lines, { name, labels: anyValues }).size > 0) return true
   // OpenMetrics leaves the suffix out of this line.
   const types = [name, name.replace(/_total$/, '')].map((family) => `# TYPE ${family} counter`)
   const hasType = lines.some((line) => types.includes(line.trim()))

@@ -54,7 +54,7 @@ export interface ReadFailure {
 
 export interface ScrapeResult {
   readonly metric: ScrapedMetric
-  /** Null after a failure, and for a counter until it has been read twice. */
+  /** Null after most failures, and for a counter until it has been read twice. */
   readonly value: number | null
   readonly failure: ReadFailure | null
 }
@@ -163,11 +163,10 @@ export class MetricScraper {
     if (series !== undefined && !isPresent(scraped)) {
       const similar = suggestsSeries ? similarSeries(lines, series) : []
       const output = similar.map((text) => `the page has ${text}`).join('\n')
-      return failed({
-        cause: `the page has no series ${formatSelector(series)}`,
-        output,
-        isMissing: true
-      })
+      const cause = `the page has no series ${formatSelector(series)}`
+      // Some clients print nothing for a counter of errors until the first one. That is no regression.
+      const isZero = metric.bad === 'up' && 'counter' in metric && metric.per === null
+      return { metric, value: isZero ? 0 : null, failure: { cause, output, isMissing: true } }
     }
     const value = readingOf(metric, scraped, this.#previous.get(metric.name))
     this.#previous.set(metric.name, scraped)

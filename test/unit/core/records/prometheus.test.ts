@@ -54,6 +54,15 @@ test('a counter that has only its type line is zero, unless a series shows a mis
   t.is(read({ counter: 'm_total' }, typed), null)
 })
 
+test('so is one that has series only for other values of its labels', (t) => {
+  const [page, failed] = ['n{code="200",verb="get"} 7', { counter: 'n{code="5*"}' }]
+  t.is(read(failed, page), 0)
+  t.is(read({ counter: 'n{code!="200",verb="get"}' }, page), 0)
+  t.is(read(failed, page, `${page}\nn{code="503",verb="get"} 20`), 2)
+  t.is(read({ counter: 'n{code="5*",method="get"}' }, page), null)
+  t.is(read({ gauge: 'n{code="5*"}' }, page), null)
+})
+
 test('counters give rates and ratios, and nothing after a reset', (t) => {
   const ratio = { counter: 'n{ok="no"}', per: 'n' }
   t.is(read({ counter: 'n' }, 'n 10', 'n 60'), 5)
