@@ -73,10 +73,11 @@ test('without a baseline, a path that never answers on either version does not f
   t.alike(counterexamples(9, playEndlessPolls), [])
 })
 
+const answering = (failures: number) => ({
+  routes: { 'GET /auth': route(0, 40, { failures, refusals: 100 - failures }) }
+})
+
 test('server errors count where the old version rightly gave a 4xx or no content', (t) => {
-  const answering = (failures: number) => ({
-    routes: { 'GET /auth': route(0, 40, { failures, refusals: 100 - failures }) }
-  })
   const stateAt = (failures: number) =>
     new AnalysedNode({ isPaced: true })
       .serve(answering(0), 20 * MINUTE)
