@@ -157,7 +157,7 @@ async function change(
   if (flags.has('wait') && !hasReleases && servers === null) await refuseUnknownFleet(home, silence)
   if (!isPrivateNetwork(authority.trustState)) {
     throw new OtaError('USAGE', 'only a private network can keep variables secret', {
-      hint: 'make it private with: ota-publish trust propose --private'
+      hint: 'put values that anyone may read under "env" in ota.json; for secrets, run on each node: ota-node setup --env-file FILE'
     })
   }
   const { reader, assignments } = await resolveRequest(context, home, { fleet, channel }, request)

@@ -43,7 +43,7 @@ async function rekeyHome(
   const trust = currentTrust(authority.trustState).body
   if (!isPrivateNetwork(authority.trustState)) {
     throw new OtaError('USAGE', `${escapeText(trust.name)} is not private`, {
-      hint: 'make it so with: ota-publish trust propose --private'
+      hint: 'only members can install the releases of a private network; to make it one, which cannot be undone, run: ota-publish trust propose --private'
     })
   }
   const added: InviteFile[] = []

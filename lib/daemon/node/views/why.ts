@@ -118,7 +118,7 @@ function groundView(
 }
 
 function hintFor(
-  { gossip, decision, shortfalls }: NodeSnapshot,
+  { gossip, decision, shortfalls, analysis }: NodeSnapshot,
   first: ConditionView | null,
   { release, isRefused }: { readonly release: string; readonly isRefused: boolean }
 ): Pick<WhyView, 'hint'> {
@@ -126,6 +126,8 @@ function hintFor(
   if (first?.id === 'quarantine' && !isRefused && !shortfalls.has(release))
     return { hint: `to try the release again, run: ota-node apply ${release.slice(0, 8)}` }
   if (first?.code === 'TRUST_UNSETTLED') return { hint: checkpointHint }
+  // A release that has gone back waits for the test of the old version, which `apply --now` would end.
+  if (analysis?.release === release) return {}
   // A node without peers may wait for its turn forever.
   const isStuck = gossip.peers().length === 0 && first !== null && turnConditions.includes(first.id)
   if (isStuck) return { hint: applyHint }

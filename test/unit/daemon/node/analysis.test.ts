@@ -70,6 +70,7 @@ async function upgradeNode(t: TestContext, app: App) {
   const status = async () => await current.node.status()
   return {
     status,
+    why: async () => await current.node.why(null),
     regression: async () =>
       (await readLastRegressions(current.disk, current.deployer.home.path))[0] ?? null,
     run: async (ms: number) => await current.run(ms),
@@ -116,6 +117,16 @@ test('a regression after completion and a daemon restart fails the release', opt
     routes.map(({ name, old, new: next }) => [name, old.failed, next.failed > 0]),
     [['GET /secret', 0, true]]
   )
+})
+
+test('a lone node does not advise installing what it has just rolled back', options, async (t) => {
+  const node = await upgradeNode(t, (isNew) => ({
+    counts: isNew ? route(0, 0, { refusals: 10 }) : route(10)
+  }))
+  const isTesting = async () => (await node.why()).sentence.includes('rolled back after')
+  for (let i = 0; i < 100 && !(await isTesting()); i++) await node.run(MINUTE / 6)
+  t.ok(await isTesting())
+  t.is((await node.why()).hint, undefined)
 })
 
 test('a reboot of the canary does not delay the check of the old version', options, async (t) => {
