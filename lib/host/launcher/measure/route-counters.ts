@@ -128,9 +128,8 @@ export class RouteCounters implements OutcomeSink {
     else if (outcome > outcomes.empty) counts = this.#ofBadRequest(key, outcome, nowMs)
     else {
       const route = this.#learn(key, outcome, nowMs)
-      // Webhooks and preflight requests are often answered without a body.
-      const mayBeEmpty = route === null || (!route.hasBody && !key.startsWith('GET '))
-      if (outcome === outcomes.empty && mayBeEmpty) outcome = outcomes.success
+      // Webhooks, beacons and preflight requests are often answered without a body.
+      if (outcome === outcomes.empty && route?.hasBody !== true) outcome = outcomes.success
       counts = route === null ? this.#other(overflowRoute) : this.#ofAnswer(route, nowMs)
     }
     if (counts === null) return null

@@ -200,13 +200,15 @@ test("another build's file never counts, however few requests are for the versio
   t.alike([refusals(one!), refusals(two!)], [0, 200], 'the hash is in the name of the folder')
 })
 
-test('an empty answer is a refusal where a body is expected', (t) => {
+test('an empty answer is a refusal only on a route that has had a body', (t) => {
   const [post, empty] = [{ method: 'POST' }, { method: 'POST', hasBody: false }]
-  const version = new Version().ask('/page', 200, { hasBody: false }).ask('/hook', 200, empty)
+  const version = new Version().ask('/page').ask('/page', 200, { hasBody: false })
+  version.ask('/ping', 200, { hasBody: false }).ask('/hook', 200, empty)
   version.ask('/query', 200, post).ask('/query', 200, empty).ask('/query', 201, empty)
   const counts = Object.values(version.routes).map((route) => [route.successes, route.refusals])
   t.alike(counts, [
-    [0, 1],
+    [1, 1],
+    [1, 0],
     [1, 0],
     [2, 1]
   ])
