@@ -8,6 +8,7 @@ import type { Disk } from '../../core/base/ports.ts'
 import { KIB, MIB } from '../../core/base/units.ts'
 import type { TreeToPack } from '../../core/artifact/repack.ts'
 import { inlineTreeWorker, type TreeWorker } from '../../core/artifact/tree-worker.ts'
+import { trimMemory } from '../system/trim-memory.ts'
 import type {
   VerifiedTree,
   WorkerRequest,
@@ -166,6 +167,7 @@ class Thread {
   async close(): Promise<void> {
     await this.#worker.terminate()
     await this.#ended
+    trimMemory()
   }
 
   async #next(tag: FromTreeWorker['tag']): Promise<FromTreeWorker> {
