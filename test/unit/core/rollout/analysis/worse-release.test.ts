@@ -77,11 +77,13 @@ const answering = (failures: number) => ({
   routes: { 'GET /auth': route(0, 40, { failures, refusals: 100 - failures }) }
 })
 
+const stateAfterRefusals = (failures: number) =>
+  new AnalysedNode({ isPaced: true })
+    .serve(answering(0), 20 * MINUTE)
+    .upgrade()
+    .serve(answering(failures), 15 * MINUTE).analysis.state
+
 test('server errors count where the old version rightly gave a 4xx or no content', (t) => {
-  const stateAt = (failures: number) =>
-    new AnalysedNode({ isPaced: true })
-      .serve(answering(0), 20 * MINUTE)
-      .upgrade()
-      .serve(answering(failures), 15 * MINUTE).analysis.state
-  t.alike([0, 10, 40, 100].map(stateAt), ['not-measured', 'regressed', 'regressed', 'regressed'])
+  const states = [0, 10, 40, 100].map(stateAfterRefusals)
+  t.alike(states, ['not-measured', 'regressed', 'regressed', 'regressed'])
 })
