@@ -45,19 +45,24 @@ export function scrape(
   if ('gauge' in metric) return { atMs, values: samplesOf(metric.gauge), per: null }
   const values = samplesOf(metric.counter)
   if (metric.per !== null) return { atMs, values, per: samplesOf(metric.per) }
-  const isZero = values.size === 0 && isUnused(lines, metric.counter)
+  const isZero = values.size === 0 && isUnused(lines, metric.counter, metric.bad)
   return { atMs, values: isZero ? new Map([['', 0]]) : values, per: null }
 }
 
 /**
  * A counter has no series for a set of labels until its first increase. It is known from a series with other
- * values of those labels, or from its type, which many clients print.
+ * values of those labels, or from its type, which many clients print. The first sign does not count for a counter
+ * that must not fall: with a misspelt value, it would read zero on every version and never find a fault.
  */
-function isUnused(lines: readonly string[], source: MetricSource): boolean {
+function isUnused(
+  lines: readonly string[],
+  source: MetricSource,
+  bad: MetricQuery['bad']
+): boolean {
   if (!('name' in source)) return false
   const { name, labels } = source
   const anyValues = labels.map((label) => ({ name: label.name, value: '', isNegated: true }))
-  if (select(lines, { name, labels: anyValues }).size > 0) return true
+  if (select(lines, { name, labels: anyValues }).size > 0) return bad !== 'down'
   // OpenMetrics leaves the suffix out of this line.
   const types = [name, name.replace(/_total$/, '')].map((family) => `# TYPE ${family} counter`)
   const hasType = lines.some((line) => types.includes(line.trim()))
@@ -169,4 +174,8 @@ export type MetricSources =
   | { readonly gauge: MetricSource }
   | { readonly counter: MetricSource; readonly per: MetricSource | null }
 
-type MetricQuery = MetricSources & { readonly name: string; readonly scale: number }
+type MetricQuery = MetricSources & {
+  readonly name: string
+  readonly scale: number
+  readonly bad?: 'down' | 'up' | null
+}

@@ -11,7 +11,7 @@ import {
 function declare(metric: object, http = 'web:/metrics') {
   const listen = [{ name: 'web', default: '127.0.0.1:80' }]
   const ota = { ota: 1, name: 'a', start: ['a'], state: { class: 'none' }, listen }
-  const text = JSON.stringify({ ...ota, 'x-upswell-metrics': { http, read: { m: metric } } })
+  const text = JSON.stringify({ ...ota, metrics: { http, read: { m: metric } } })
   return decodeOtaJson(Buffer.from(text)).metrics!.read[0]!
 }
 
@@ -61,6 +61,13 @@ test('so is one that has series only for other values of its labels', (t) => {
   t.is(read(failed, page, `${page}\nn{code="503",verb="get"} 20`), 2)
   t.is(read({ counter: 'n{code="5*",method="get"}' }, page), null)
   t.is(read({ gauge: 'n{code="5*"}' }, page), null)
+})
+
+test('but a counter that must not fall is missing then, since the value may be misspelt', (t) => {
+  const page = '# TYPE n counter\nn{status="done"} 7'
+  t.is(read({ counter: 'n{status="dome"}', bad: 'down' }, page), null)
+  t.is(read({ counter: 'n{status="failed"}', bad: 'up' }, page), 0)
+  t.is(read({ counter: 'n{status="done"}', bad: 'down' }, '# TYPE n counter'), 0)
 })
 
 test('counters give rates and ratios, and nothing after a reset', (t) => {
