@@ -32,7 +32,8 @@ test('progress: a terminal keeps nothing of lines wider or higher than itself', 
   t.alike(await screen(), ['first', 'last'])
 })
 
-test('progress: the time left is estimated after a second', (t) => {
+test('progress: the time left is estimated after a second and some of the work', (t) => {
+  t.is(formatProgress(1e5, 2e8, 80_000), '100.0 kB of 200.0 MB')
   t.is(formatProgress(1e6, 8e6, 500), '1.0 MB of 8.0 MB')
   t.is(formatProgress(1e6, 8e6, 1_000), '1.0 MB of 8.0 MB, 7 s left')
   t.is(formatProgress(0, 8e6, 5_000), '0 B of 8.0 MB')
