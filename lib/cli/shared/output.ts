@@ -83,9 +83,14 @@ export class Output {
 
   /** Prints `text`, or `{tag, data}` with `--json`. Pass null text for a JSON-only result. */
   result(tag: string, data: OutputValue, text: string | readonly string[] | null): void {
-    this.clear()
+    this.print([text ?? []].flat())
     if (this.options.json) this.#out.write(`${stringify({ tag, data })}\n`)
-    else if (text !== null) for (const line of [text].flat()) this.#out.write(`${line}\n`)
+  }
+
+  /** Prints lines that have no counterpart with `--json`. */
+  print(lines: readonly string[]): void {
+    this.clear()
+    if (!this.options.json) for (const line of lines) this.#out.write(`${line}\n`)
   }
 
   /** Prints a result, and returns it as that of the command. */

@@ -117,10 +117,7 @@ class StatusPrinter {
     const detailsOf = ({ channel }: RolloutSummary): readonly Row[] =>
       rows.flatMap((row) => (row.channel === channel ? approvalRows(context, row) : []))
     if (flags.has('once') && !out.options.json)
-      out.result('rollout', null, [
-        ...fleetLines(view, layoutOf(out), detailsOf),
-        coverageLine(list)
-      ])
+      out.print([...fleetLines(view, layoutOf(out), detailsOf), coverageLine(list)])
     else this.#rollouts.show(view, detailsOf)
     const digest = [list.peers > 0, ...rows.map((row) => rolloutDigest(context, row))].join()
     if (out.options.json && digest !== this.#digest) {

@@ -71,15 +71,13 @@ export class RolloutPrinter {
           )
         )
       ]
-      if (rows.length > 0) out.result('rollout', null, formatRows(rows, layoutOf(out, logColumns)))
+      if (rows.length > 0) out.print(formatRows(rows, layoutOf(out, logColumns)))
     }
   }
 
   /** Prints the summary that stays when the command has ended. */
   end(view: FleetView): void {
-    const out = this.#out
-    if (!out.options.json)
-      out.result('rollout', null, closingLines(view, layoutOf(out, logColumns)))
+    this.#out.print(closingLines(view, layoutOf(this.#out, logColumns)))
   }
 
   #draw(view: FleetView, detailsOf: Details): boolean {
