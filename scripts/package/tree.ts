@@ -9,6 +9,7 @@ import { run } from './tools.ts'
 
 export const commands = ['ota-node', 'ota-publish']
 
+const examples = 'fixtures/examples'
 const licencePattern = /^(?:licen[sc]e|copying|notice)(?:[.-][\w.-]+)?$/i
 
 interface Lockfile {
@@ -68,6 +69,12 @@ export function addProgram(tree: string): void {
   const others = ['package.json', 'ota.schema.json', 'LICENSE', ...pages]
   for (const name of [...others, ...manual.filter((page) => /\.(?:md|json|svg)$/.test(page))]) {
     copy(join(repository, name), join(tree, name))
+  }
+  // The manual links to the examples, some of which have scripts.
+  for (const name of listFiles(join(repository, examples))) {
+    if (name.includes('node_modules/')) continue
+    const source = join(repository, examples, name)
+    copy(source, join(tree, examples, name), fs.statSync(source).mode & 0o100 ? 0o755 : 0o644)
   }
 }
 
