@@ -150,7 +150,7 @@ export const analysisRows: readonly AnalysisRow[] = [
     },
     action: 'continue',
     explanation:
-      'The members have completed the release, and a follower cannot compare its readings with theirs, so it keeps the release and lists a problem.'
+      'The members have completed the release, and a follower cannot compare its metrics with theirs, so it keeps the release and lists a problem.'
   },
   {
     name: 'old-worker-running',

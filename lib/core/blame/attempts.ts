@@ -267,7 +267,7 @@ const whenBothFail: readonly AttemptRow[] = [
     action: 'wait',
     fault: 'outage',
     explanation:
-      'The reading is worse on the previous version too, and on most upgraded members, so the node cannot tell the cause and waits for a recovery or for the signers.'
+      'The metric is worse on the previous version too, and on most upgraded members, so the node cannot tell the cause and waits for a recovery or for the signers.'
   },
   // A restart or a lull can change a reading for good.
   {

@@ -229,7 +229,7 @@ function findJudging(facts: OutlookFacts): Course | null {
     ({ faults }) =>
       faults?.turn?.release === release && faults.turn.step === 'worse' && !faults.finding
   )
-  const text = `a reading on ${listNames(worse, nodes)}, which so far is worse than before the upgrade`
+  const text = `a metric on ${listNames(worse, nodes)}, which so far is worse than before the upgrade`
   if (worse.length > 0) return waitFor('reading', text)
   const rise = awaitedRise(facts)
   return rise && waitFor('reading', `${rise.name} to rise on ${rise.node}`, rise.forMs)

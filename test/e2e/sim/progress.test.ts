@@ -193,7 +193,7 @@ test('a node that has to guess says so, and names the key', async (t) => {
   const fleet = await afterAnHour(shop)
   t.alike([await fleet.rollOut(), fleet.rollbacks, fleet.ms <= 16 * MINUTE], ['completed', 0, true])
   t.ok(
-    /^not measured: .*not measured by this reading \(set "progress"/.test(fleet.canary.text),
+    /^not measured: .*not measured by this metric \(set "progress"/.test(fleet.canary.text),
     fleet.canary.text
   )
   for (const [world, isSuggested] of [

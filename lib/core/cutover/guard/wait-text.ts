@@ -12,7 +12,7 @@ interface ReportedStopWait {
 const namedMax = 3
 const stateTexts = new Map([
   ['down', 'whose app is down'],
-  ['stalled', 'whose progress reading has stopped rising'],
+  ['stalled', 'whose progress metric has stopped rising'],
   ['silent', 'which does not answer'],
   ['outdated', 'whose Upswell is too old to answer'],
   ['restarting', 'whose app is restarting'],

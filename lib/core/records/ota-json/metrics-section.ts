@@ -62,7 +62,7 @@ const reading = readingKeys.map(({ gauge, counter, per, histogram, ...common }, 
   if (common.progress === true && (common.bad !== 'down' || histogram || per)) {
     const reason = 'needs "bad": "down", and a gauge or a counter without "per"'
     for (const key of ['progress', publishedProgressKey])
-      field.refuse(key, reason, 'only a reading that must keep rising is progress')
+      field.refuse(key, reason, 'only a metric that must keep rising is progress')
   }
   if (counter === undefined) field.refuse('per', 'is only valid for a counter')
   const sources: MetricSources = histogram

@@ -207,7 +207,7 @@ export const otaFile = section('otaFile', {
     file.refuse(
       'x-upswell-metrics',
       'cannot be combined with "metrics"',
-      'move its readings to "metrics"'
+      'move its entries to "metrics"'
     )
   const endpoint: (typeof former & { readonly key?: 'metrics' }) | undefined = current
     ? { key: 'metrics', ...current }

@@ -160,7 +160,7 @@ export function describeQuestion({ text, limitMs }: BlockingFinding): string {
 function stateText(analysis: Analysis, unmeasured: string | null): string {
   const regression = describeFinding(analysis, analysis.route ?? '')
   const { state, method, attempt, confirmations, waitedMs, decidedBy } = analysis
-  const symptom = analysis.gross?.isWaiting === true ? 'requests fail' : 'a reading is worse'
+  const symptom = analysis.gross?.isWaiting === true ? 'requests fail' : 'a metric is worse'
   if (waitedMs !== null)
     return decidedBy === 'outage-elsewhere'
       ? `${symptom}, and the old version fails too on another member: waiting for recovery`

@@ -68,7 +68,7 @@ export function suspendedPassBlock(context: RolloutContext): CheckOutcome | null
   if (self.member || node.running === null || equal(node.running, facts.id)) return null
   const keys = includesId(facts.id, self.appliedNow) ? [] : suspenders(context, true)
   if (keys.length === 0 || keys.length <= Math.floor(pool.aggregate(facts.hex).n / 100)) return null
-  return result(false, 'members that took it have failed requests, crashes or a worse reading')
+  return result(false, 'members that took it have failed requests, crashes or a worse metric')
 }
 
 /** The nodes that block the rollout. One in a hundred is discounted, as failures are. */

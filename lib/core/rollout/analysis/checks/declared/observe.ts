@@ -168,27 +168,27 @@ export const worseReadingRows: readonly WorseReadingRow[] = [
     when: { isExempt: true },
     action: 'compare',
     explanation:
-      'Nothing waits for this pass, so after it the reading counts only if it differs from those of other nodes.'
+      'Nothing waits for this pass, so after it the metric counts only if it differs from those of other nodes.'
   },
   {
     name: 'reading-accepted',
     when: { isExempt: false, isAccepted: true },
     action: 'continue',
-    explanation: 'The signers have accepted the reading, so the node no longer compares it.'
+    explanation: 'The signers have accepted the metric, so the node no longer compares it.'
   },
   {
     name: 'reading-stays-worse',
     when: { isExempt: false, isAccepted: false, isLasting: true, isUntestable: false },
     action: 'test-previous',
     explanation:
-      'The reading stays worse, and no node on another release shows that the change is general, so one member tests the previous version.'
+      'The metric stays worse, and no node on another release shows that the change is general, so one member tests the previous version.'
   },
   {
     name: 'reading-suspends-pass',
     when: {},
     action: 'hold',
     explanation:
-      'The reading is clearly worse than before the upgrade, so the rollout does not complete, and no follower starts.'
+      'The metric is clearly worse than before the upgrade, so the rollout does not complete, and no follower starts.'
   }
 ]
 

@@ -91,7 +91,7 @@ export const missingRiseRows: readonly Row<MissingRiseFacts, 'continue' | 'wait'
     name: 'rise-awaited',
     when: { began: 'since-upgrades', rollout: 'open', isExempt: false },
     action: 'wait',
-    explanation: 'The node keeps its version, and reports no success until the reading rises.'
+    explanation: 'The node keeps its version, and reports no success until the metric rises.'
   },
   {
     name: 'rise-not-awaited',

@@ -96,7 +96,7 @@ function progressGap(check: ProgressCheck): readonly string[] {
   if (hasNeverRisen(check) && lag === null) return [`metric ${name} has never risen on this node`]
   if (hadStopped) return [`metric ${name} had already stopped on the old version`]
   if (lag !== null) return [`metric ${name} is behind other nodes`]
-  const guess = ` and may be a level, so the release is not measured by this reading (${progressHint})`
+  const guess = ` and may be a level, so the release is not measured by this metric (${progressHint})`
   return [`metric ${name} was not seen to rise${basis === 'guessed' ? guess : ''}`]
 }
 
