@@ -250,11 +250,12 @@ async function queryFleet(w: Workspace, build: Build, online: string): Promise<v
     const url = String(at(jsonLines(output()), '0.data.url'))
     const get = async (path: string): Promise<string> => (await fetch(new URL(path, url))).text()
     // These need each node's gossip, which can follow its status. Early releases lack them.
-    const lateFields = build === current ? ['"inService":{', '"awaited":"'] : []
+    const lateFields =
+      build === current ? [/"inService":\{/, /"awaited":"/, /"adoption":\{[^}]*\[\[/] : []
     let fleet = ''
     await w.until('it lists the node and both rollouts in full', async () => {
       fleet = await get('/api/fleet')
-      return isComplete(JSON.parse(fleet)) && lateFields.every((field) => fleet.includes(field))
+      return isComplete(JSON.parse(fleet)) && lateFields.every((field) => field.test(fleet))
     })
     w.seen.add('GET /api/fleet', JSON.parse(fleet), 'fields')
     w.seen.addNames(

@@ -5,6 +5,8 @@ import type { FleetSnapshot } from '../../../lib/publisher/fleet/types.ts'
 import { current, released, lastRelease, type Build } from './builds.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
 
+const alsoAffected = /; also affected: web \(\w+\)/
+
 test('both publishers see one host fault on both nodes', { timeout: 5 * MINUTE }, async (t) => {
   const old = await released(lastRelease)
   const w = new Workspace()
@@ -41,10 +43,13 @@ test('both publishers see one host fault on both nodes', { timeout: 5 * MINUTE }
             .join(' | ')
             .replaceAll(key.slice(0, 8), 'KEY')
             .replace(/ for \d+ s/, '')
+            .replace(alsoAffected, '')
         )
     )
     t.ok(one?.join().includes('host fault: a program or library'), one?.join())
     t.alike(one, other)
+    if (build === current)
+      t.is(problems.filter(({ text }) => alsoAffected.test(text)).length, 1, 'one names the other')
     t.alike(
       nodes.map(({ reason }) => reason?.kind),
       ['host-fault', 'host-fault']
