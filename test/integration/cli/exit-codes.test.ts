@@ -147,6 +147,15 @@ test('a decision exits with 0 only if it is published, or was to be a draft', as
   }
 })
 
+test('a public network refuses variables, and says where they belong', async (t) => {
+  const team = new InProcessSigners(await t.tmp())
+  await team.must('a', 'init', '--name', 'shop', '--solo', ...loopback)
+  writeFileSync(team.file('value'), 'secret')
+  const { exit, stderr } = await team.run('a', ...words('env set TOKEN file:value --alone -y'))
+  t.is(exit, 2)
+  t.ok(/only a private network.*"env" in ota.json.*setup --env-file FILE/s.test(stderr), stderr)
+})
+
 test('a command that cannot sign fails, and its dry run says what it would do', async (t) => {
   const { script, statements } = await soleSigner(t)
   const state = async () => [await statements(), readdirSync('.')]

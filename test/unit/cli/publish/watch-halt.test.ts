@@ -5,7 +5,8 @@ import { runProgram, type CommandContext } from '../../../../lib/cli/shared/prog
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { createPublisherContext } from '../../../../lib/cli/publish/io.ts'
 import { publishProgram } from '../../../../lib/cli/publish/program.ts'
-import type { HaltedRollout } from '../../../../lib/cli/publish/output/rollout.ts'
+import { rolloutDigest, type HaltedRollout } from '../../../../lib/cli/publish/output/rollout.ts'
+import type { ChannelStatus } from '../../../../lib/publisher/fleet/rollout-observer.ts'
 import { offerAbort } from '../../../../lib/cli/publish/commands/watch.ts'
 import { requireRelease } from '../../../../lib/publisher/drafts/release.ts'
 import { fromZ32 } from '../../../../lib/core/trust/z32.ts'
@@ -99,6 +100,25 @@ function haltedRow(release: HaltedRollout['release']): HaltedRollout {
     approvals: { shadows: null, votes: null, endorsement: null }
   }
 }
+
+test('watch --json prints a line for each change of the verdict, and none otherwise', (t) => {
+  const row = haltedRow({ id: new Uint8Array(32) } as HaltedRollout['release'])
+  const digestOf = (change: object): string => {
+    const progress = { nodes: 9, running: 1, serving: { text: '9 serve' } }
+    const approvals = { brakes: { live: [] }, attested: [], attestNeed: 0 }
+    const status = {
+      ...row,
+      ...approvals,
+      state: 'rolling',
+      progress,
+      view: { ...row.view, ...change }
+    }
+    return rolloutDigest({} as CommandContext, status as unknown as ChannelStatus)
+  }
+  const changes = [{ reading: { tag: 'harm' } }, { e: 400 }, { controls: 1 }, { failures: 10 }]
+  for (const change of changes) t.not(digestOf(change), digestOf({}), JSON.stringify(change))
+  t.is(digestOf({ e: 311.01 }), digestOf({}))
+})
 
 test('watch offers to sign an abort after a halt', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
