@@ -39,7 +39,9 @@ async function startTry(t: TestContext, keys: object, ...flags: readonly string[
   writeFileSync(join(app, 'server.cjs'), server)
   writeFileSync(join(app, 'local.txt'), '')
   writeFileSync(join(app, '.otaignore'), 'local.txt')
-  const env = { PATH: process.env['PATH'], HOME: scratch, TMPDIR: scratch, FROM_SHELL: '5' }
+  // Every command keeps its compiled code in the cache folder.
+  const folders = { HOME: scratch, TMPDIR: scratch, XDG_CACHE_HOME: root }
+  const env = { PATH: process.env['PATH'], ...folders, FROM_SHELL: '5' }
   const args = [resolve('dist/bin/ota-publish.js'), 'try', app, ...flags]
   const child = spawn(process.execPath, args, { env })
   let output = ''
