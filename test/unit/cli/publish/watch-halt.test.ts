@@ -101,7 +101,7 @@ function haltedRow(release: HaltedRollout['release']): HaltedRollout {
   }
 }
 
-test('watch --json prints a line for each change of the verdict, and none otherwise', (t) => {
+test('the digest that makes watch --json print a line changes with the verdict', (t) => {
   const row = haltedRow({ id: new Uint8Array(32) } as HaltedRollout['release'])
   const digestOf = (change: object): string => {
     const progress = { nodes: 9, running: 1, serving: { text: '9 serve' } }
