@@ -30,7 +30,7 @@ export function findLiveRelease(
 
 /**
  * The release after index `after` that others follow. A node joins it, even if it is not the
- * newest.
+ * newest. In an open network, one that has only reports gives way to one that nodes follow.
  */
 export function fleetRelease(
   input: DecideInput,
@@ -40,8 +40,10 @@ export function fleetRelease(
   const begun = releases[newestBegun(input, releases)]
   const { nodeKey } = input.self
   const isFollowed = (facts: ReleaseFacts): boolean =>
-    facts === begun || followersOf(input, facts).some(({ key }) => !equal(key, nodeKey))
-  return candidatesAfter(input, releases, after).find(isFollowed) ?? null
+    (facts === begun && networkRules(input.pool).trustsReports) ||
+    followersOf(input, facts).some(({ key }) => !equal(key, nodeKey))
+  const candidates = candidatesAfter(input, releases, after)
+  return candidates.find(isFollowed) ?? candidates.find((facts) => facts === begun) ?? null
 }
 
 /** The releases after index `after` that may yet start. */
