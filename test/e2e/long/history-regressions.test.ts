@@ -38,6 +38,8 @@ test('seeds that once failed pass', { timeout }, async (t) => {
   t.is((await play(drawHistory(1360))).violation?.message, undefined, 'seed 1360')
   // A newcomer in an outage, which took idle servers for gone and tried an abandoned release.
   t.is((await play(drawHistory(1717))).violation?.message, undefined, 'seed 1717')
+  // A server that went back to a release which it had passed in seconds, and others had found faulty.
+  t.is((await play(drawHistory(1733))).violation?.message, undefined, 'seed 1733')
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)
@@ -68,7 +70,8 @@ test('seeds that once failed in an open network pass', { timeout }, async (t) =>
     ['a server is not behind a release that only a minority has completed', [1262]],
     ['a server that had failed turned a forged success into a completion', [1857]],
     ['a server that had failed kept a rollout blocked that all others had completed', [1878]],
-    ['one forged presence record hid that a server was behind', [1164]]
+    ['one forged presence record hid that a server was behind', [1164]],
+    ['a forged report drew a server to a queued release that the other had skipped', [1318]]
   ] as const) {
     for (const seed of seeds) {
       const { violation } = await play(drawHistoryIn('open', seed))

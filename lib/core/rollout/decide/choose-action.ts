@@ -6,6 +6,7 @@
  */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { rollbackDelayMs } from '../../evidence/draws.ts'
+import { networkRules } from '../../evidence/modes.ts'
 import {
   haltRollsBack,
   rolloutPosition,
@@ -206,7 +207,7 @@ type Rollback = Extract<RolloutAction, { readonly tag: 'rollback' }>
 
 /**
  * A node installs the release in service if a rollback has no usable previous version, or if it is
- * left on a release that no node has passed.
+ * left on an unproven release.
  */
 function chooseRestore(state: DecisionState): ChosenAction | null {
   const rollback = dueRollback(state)
@@ -234,7 +235,10 @@ function lacksPrevious(state: DecisionState): boolean {
   return previous === null || (!!before && !mayReturnTo(state, before))
 }
 
-/** Whether the running release was replaced before any node passed it, by one that then failed. */
+/**
+ * Whether the running release was replaced by one that then failed, and no more nodes had passed it
+ * than had found a fault. The successor has ended its analysis here, so no finding would follow.
+ */
 function isLeftUnproven(state: DecisionState): boolean {
   const { builder, releases, live } = state
   const { input } = builder
@@ -245,8 +249,9 @@ function isLeftUnproven(state: DecisionState): boolean {
     return false
   // An older release may be unable to read migrated data.
   if (facts.known.body.kind === 'stateful' || isInServiceHere(state, facts)) return false
-  const { n, done, failed } = input.pool.aggregate(facts.hex)
-  return n > 0 && done === failed
+  const { n, done, failed, held } = input.pool.aggregate(facts.hex)
+  const faults = networkRules(input.pool).trustsReports ? failed + held : 0
+  return n > 0 && done - failed <= faults
 }
 
 /** Whether the node's own rollback has failed on a previous version that the fleet has stopped. */

@@ -1,6 +1,6 @@
 /** A rollback passes over a previous version that the fleet has halted. */
 import test from 'brittle'
-import { equal } from '../../../../lib/core/base/bytes.ts'
+import { equal, toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import type { Release } from '../../../../lib/core/records/authority/release.ts'
 import { decide } from '../../../../lib/core/rollout/decide/decide.ts'
@@ -71,4 +71,37 @@ test('a failed return to a halted version ends in a restore, unless the state wa
   t.ok(restores({}, true))
   t.absent(restores({}, false), 'a node that has not tried to return stays')
   t.absent(restores({ kind: 'stateful' }, true))
+})
+
+/** Whether a node that is back on a superseded release leaves it, given these reports on it. */
+function leavesSuperseded(open: boolean, passed: number, failed: number, held: number) {
+  const fleet = new SimulatedFleet({ nodes: 3, open })
+  const { policy } = readPolicyFile({ plan: 'fast', undoSpread: '1s' }, { nodes: 3 })
+  const first = fleet.installFirst(policy, MINUTE)
+  const superseded = fleet.release(2, policy)
+  fleet.run(HOUR, () => fleet.running(superseded) === 1)
+  const node = fleet.nodes.find(({ attempts }) => attempts.length === 1)!
+  fleet.control(fleet.release(3, policy, { supersedes: superseded }), { action: 'abort' })
+  const aggregate = fleet.pool.aggregate.bind(fleet.pool)
+  const reports = { n: 9, done: passed + failed, failed, held }
+  fleet.pool.aggregate = (hex) => ({ ...aggregate(hex), ...(hex === toHex(superseded) && reports) })
+  node.self = { canRestore: true, isInstallation: true }
+  const { act } = fleet.step(node)
+  return 'release' in act && equal(act.release, first)
+}
+
+test('a node stays on a superseded release only if passes outnumber the faults of members', (t) => {
+  for (const [passed, failed, held, leaves] of [
+    [0, 0, 0, true],
+    [1, 0, 0, false],
+    [1, 1, 0, true],
+    [1, 0, 2, true],
+    [2, 1, 1, true],
+    [2, 1, 0, false],
+    [3, 1, 1, false]
+  ] as const) {
+    const reports = `${passed} passed, ${failed} failed, ${held} in doubt`
+    t.is(leavesSuperseded(false, passed, failed, held), leaves, reports)
+    t.is(leavesSuperseded(true, passed, failed, held), passed === 0, `open network: ${reports}`)
+  }
 })
