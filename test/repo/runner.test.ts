@@ -127,7 +127,7 @@ const placesOf = (file: string): string =>
 test('recorded times decide where a file runs, and each runs in exactly one place', (t) => {
   const byPlace = Map.groupBy(times.recordedFiles, placesOf)
   t.alike([...byPlace.keys()].toSorted(), ['default', 'rest', 'slow'])
-  t.ok(byPlace.get('slow')!.every((file) => times.cpuSecondsOf(file) >= 6))
+  t.ok(byPlace.get('slow')!.every((file) => times.cpuSecondsOf(file) >= 4.5))
   t.alike(byPlace.get('default')!.filter(times.isHeavy).toSorted(), files.endToEndSample)
   for (const name of Object.keys(times.alwaysInCi))
     t.ok(existsSync(`test/${name}.test.ts`) && !times.isSlow(`test/${name}.test.ts`), name)

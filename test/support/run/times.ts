@@ -1,6 +1,6 @@
 /**
  * Decides from recorded CPU times which test files `npm test` and CI leave out. That keeps `npm test`
- * under two minutes and `.ci/run` under twenty, on two slow cores.
+ * under two minutes and `.ci/run` under 35, on two slow cores.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { repoRoot } from '../paths.ts'
 /** From this many CPU seconds, a file's time is recorded, and it runs in CI but not in `npm test`. */
 const heavySeconds = 2
 /** From this many CPU seconds, a file runs only in the check before a release. */
-const slowSeconds = 6
+const slowSeconds = 4.5
 
 /** CI runs these however long they take: one file for each path through real I/O, and for each simulation. */
 export const alwaysInCi: Readonly<Record<string, string>> = {
@@ -48,6 +48,7 @@ export const alwaysInCi: Readonly<Record<string, string>> = {
   'integration/cli/publish/ask': 'signing requests',
   'integration/cli/publish/private': 'private releases',
   'integration/cli/publish/release': 'a release from the command line',
+  'integration/core/artifact/compression': 'packed bytes on several versions of Node',
   'integration/daemon/node/histories': "the histories of one node's decisions",
   'integration/host/deploy/activate': 'an upgrade of a real process',
   'integration/host/deploy/client-matrix': "an upgrade as the app's clients see it",
