@@ -223,12 +223,15 @@ function canJudgeHalt({ input, facts, wakeup }: RolloutContext): boolean {
   return wakeup.synced(network, network.changedMs ?? 0, { anyPeer: true })
 }
 
-/** In an open network, a false verdict can arrive before the records that contradict it. */
+/** In an open network, a false record can arrive before those that contradict it. */
+export function hasHeardRecords({ pool, network }: DecideInput, wakeup: NextWakeup): boolean {
+  if (networkRules(pool).trustsReports || network.peers === 0) return true
+  return wakeup.synced(network, network.changedMs ?? 0, { anyPeer: true })
+}
+
 function knownOutcome({ input, facts, wakeup }: RolloutContext): Outcome | null {
   const outcome = outcomeOf('known', input, facts)
-  const { pool, network } = input
-  if (outcome === null || networkRules(pool).trustsReports || network.peers === 0) return outcome
-  return wakeup.synced(network, network.changedMs ?? 0, { anyPeer: true }) ? outcome : null
+  return outcome !== null && hasHeardRecords(input, wakeup) ? outcome : null
 }
 
 /** A node decides from its own evidence, unless that is lost or nobody is left to add to it. */

@@ -17,7 +17,7 @@ import { haltIfFailedLate } from '../stages/halt.ts'
 import { haltRollsBack, haltStageOf, newRun, type RolloutContext } from '../progress/context.ts'
 import { reportShadow } from '../stages/shadow-phase.ts'
 import { discountAbsence } from '../stages/suspension.ts'
-import { adoptMajorityVerdict, followFleet, hasAskedPeers, recordCompletions } from './adoption.ts'
+import { adoptMajorityVerdict, followFleet, hasAskedPeers, hasHeardRecords, recordCompletions } from './adoption.ts'
 import { isClockOff } from '../approval/authority-checks.ts'
 import { chooseAction } from './choose-action.ts'
 import { DecisionBuilder } from './decision-builder.ts'
@@ -198,6 +198,9 @@ function stepChannel(
 ): ReleaseFacts | null {
   const live = findLiveRelease(builder.input, releases)
   if (live === null) return null
+  // Whoever follows an older rollout counts against the start of the newer ones.
+  const joinsOlder = live !== releases.at(-1) && builder.getRun(live.hex) === null
+  if (joinsOlder && !hasHeardRecords(builder.input, wakeup)) return null
   const context = { input: builder.input, facts: live, wakeup }
   const run = stepLive(context, builder)
   const queued = queuedBehind(builder.input, releases, live).filter(({ equals }) => equals === 0)
