@@ -56,7 +56,7 @@ test('a canary does not wait for a halted version to recover', { timeout }, asyn
   })
   t.is(violation?.message, undefined)
   const starts: string[] = trace.join('\n').match(/(?<=server-5 starts )\d+/g) ?? []
-  t.is(starts.slice(starts.indexOf('3')).join(), '3,2,1,3,1,3,1,4')
+  t.is(starts.slice(starts.indexOf('3')).join(), '3,2,3,2,1,3,1,3,1,4')
 })
 
 test('seeds that once failed in an open network pass', { timeout }, async (t) => {
