@@ -17,7 +17,13 @@ import { haltIfFailedLate } from '../stages/halt.ts'
 import { haltRollsBack, haltStageOf, newRun, type RolloutContext } from '../progress/context.ts'
 import { reportShadow } from '../stages/shadow-phase.ts'
 import { discountAbsence } from '../stages/suspension.ts'
-import { adoptMajorityVerdict, followFleet, hasAskedPeers, hasHeardRecords, recordCompletions } from './adoption.ts'
+import {
+  adoptMajorityVerdict,
+  followFleet,
+  hasAskedPeers,
+  hasHeardRecords,
+  recordCompletions
+} from './adoption.ts'
 import { isClockOff } from '../approval/authority-checks.ts'
 import { chooseAction } from './choose-action.ts'
 import { DecisionBuilder } from './decision-builder.ts'
