@@ -197,6 +197,7 @@ class PublicAddresses {
       else if (!relay.isOpen(key)) {
         const copy = await this.#sockets.copy(key)
         if (copy !== undefined) await relay.open(key, copy, listen.backlog)
+        if (this.#isClosed) relay.close(key)
       }
     }
     await this.#closeUnwanted()
