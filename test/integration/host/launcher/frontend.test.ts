@@ -5,6 +5,14 @@ import { setImmediate } from 'node:timers/promises'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { Frontend } from '../../../../lib/host/launcher/frontend.ts'
 import { reservePort } from '../../../support/ports.ts'
+import { waitFor } from '../../../support/wait.ts'
+
+async function isRefused(port: number): Promise<boolean> {
+  const client = connect(port, '127.0.0.1')
+  const result = await Promise.allSettled([once(client, 'connect')])
+  client.destroy()
+  return result[0].status === 'rejected'
+}
 
 test('a stop closes a public address that is just being opened', async (t) => {
   for (const turns of [0, 1, 2, 4, 16, 64]) {
@@ -17,8 +25,8 @@ test('a stop closes a public address that is just being opened', async (t) => {
     for (let turn = 0; turn < turns; turn++) await setImmediate()
     addresses.close()
     await addresses.idle()
-    const client = connect(port, '127.0.0.1')
-    await t.exception(once(client, 'connect'), /ECONNREFUSED/, `after ${turns} turns`)
-    client.destroy()
+    // The process that has duplicated the socket holds it until it exits.
+    const closed = waitFor('the port to close', () => isRefused(port), { timeoutMs: 5_000 })
+    await t.execution(closed, `after ${turns} turns`)
   }
 })
