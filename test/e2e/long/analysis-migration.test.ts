@@ -9,7 +9,7 @@ const kinds = { rows: { is: 'durable' } }
 const writes = (result: object) => ['sh', '-c', `echo '${JSON.stringify(result)}' >"$OTA_RESULT"`]
 const check = (schema: number) => ({ run: writes({ schema, kinds: { rows: { count: 0 } } }) })
 
-/** Publishes a release that migrates the state and fails some requests, too few for a gross failure. */
+/** Publishes a release that migrates the state and fails some requests. */
 async function stopMigratedRelease(t: TestContext, state: object, migrate: object) {
   const firstOta = { handover, state: { class: 'snapshot', schema: 1, kinds }, check: check(1) }
   const node = await startMeasuredNode(t, { firstOta })
@@ -37,7 +37,8 @@ test('a regression is rolled back through the down migration', options, async (t
 
 test('a regression does not justify losing writes', options, async (t) => {
   const node = await stopMigratedRelease(t, { lossOk: true }, {})
-  t.is(await node.states(), 'measuring regressed failed')
+  t.is(await node.states(), 'measuring measuring')
+  t.is(node.member.status?.analysis?.decidedBy, 'gross-without-rollback')
   t.is(node.phase, 'stalled', 'no other node would take the release')
   t.is(node.member.status?.running?.label, '2.0.0')
 })
