@@ -112,7 +112,9 @@ export function realPath(path: string): string | null {
 /** Whether `live` in the folder `state` is the operator's, and does not lead to the data of `gen`. */
 export function isLiveReplaced(state: string, gen: string): boolean {
   const live = join(state, 'live')
-  if (unlessUnreadable(() => lstatSync(live)) === null) return false
+  const found = unlessUnreadable(() => lstatSync(live))
+  // An empty file is a damaged link, and nobody's data.
+  if (found === null || (found.isFile() && found.size === 0)) return false
   const real = realPath(live)
   if (real !== null && real === realPath(join(state, gen))) return false
   return !isGen(unlessUnreadable(() => readlinkSync(live)))

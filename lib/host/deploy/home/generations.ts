@@ -203,7 +203,7 @@ export class Generations {
     const path = join(this.folder, 'live')
     const found = await this.#disk.stat(path)
     if (found?.type === 'link' && (await this.#disk.readLink(path)) === gen) return
-    if (isLiveReplaced(this.folder, gen) || (found !== null && found.type !== 'link')) return
+    if (isLiveReplaced(this.folder, gen) || found?.type === 'folder') return
     await replaceLink(this.#disk, path, gen, join(this.folder, newLink))
     await this.#disk.syncFolder(this.folder)
   }

@@ -59,6 +59,7 @@ const outcomes: readonly (readonly [script: string, expected: RegExp])[] = [
   ['mv 1-1 $ROOT/disk; ln -s $ROOT/disk 1-1', /^earlier$/],
   ['ln -sfn $PWD/1-1/ live', /^earlier$/],
   ['rm live', /^earlier$/],
+  ['rm live; touch live', /^earlier$/],
   ['mv live $ROOT/disk; ln -s $ROOT/disk live', /only the link was moved .* mv -T /],
   ['ln -sfn $ROOT/unmounted/state live', /which is missing; mount/],
   ['mkdir -p $ROOT/disk/lost+found; ln -sfn $ROOT/disk live', /has no files/],
