@@ -90,6 +90,8 @@ export class EraScenario {
       const heard = fleet.members.every(({ status }) => eraOf(status)?.voices === nodes)
       return heard && fleet.members.filter(lacksSupport).length === nodes - lateFrom
     })
+    // A node's census entry from before the announcement counts until its next one arrives.
+    await this.#until('the first share', () => shareOf(fleet) >= (100 * lateFrom) / nodes)
     const warned = await this.#warnings()
     const shareBefore = shareOf(fleet)
     this.#report(`era ${era} is announced: ${warned} nodes warn, ${shareBefore} % support it`)
