@@ -1,3 +1,4 @@
+/** A launcher that stops leaves no public port open, whenever the stop comes. */
 import test from 'brittle'
 import { once } from 'node:events'
 import { connect } from 'node:net'

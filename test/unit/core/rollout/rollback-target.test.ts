@@ -1,4 +1,4 @@
-/** A rollback passes over a previous version that the fleet has halted. */
+/** A rollback passes over a previous version that the fleet has halted, or has not proven. */
 import test from 'brittle'
 import { equal, toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
